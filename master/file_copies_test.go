@@ -28,7 +28,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
-	batchqueue "github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/batch"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -251,7 +251,7 @@ func TestFileCopies_OneMasterGrowsToThree(t *testing.T) {
 func TestFileCopies_TheFirstMasterDiesBeforeItsFilesAreCopied(t *testing.T) {
 	withCopying(t, func(c *copying) {
 		t, first := c.t, c.found(1)[0]
-		c.configure = func(cfg *master.Config) { cfg.Batch = batchqueue.New() }
+		c.configure = func(cfg *master.Config) { cfg.Batch = batch.New() }
 		c.start(first)
 		c.upload()
 		c.pin()
@@ -316,7 +316,7 @@ func TestFileCopies_ComeBackFromABackup(t *testing.T) {
 			withCopying(t, func(c *copying) {
 				t, place := c.t, newBackupPlace(c.t)
 				c.configure = func(cfg *master.Config) {
-					cfg.Batch, cfg.Backups = batchqueue.New(), place.settings(master.Backups{OmitFiles: tc.omitFiles})
+					cfg.Batch, cfg.Backups = batch.New(), place.settings(master.Backups{OmitFiles: tc.omitFiles})
 				}
 				c.start(c.found(3)...)
 				c.upload() // which nothing pins, so the backup lacks it
@@ -366,7 +366,7 @@ func TestFileCopies_MoveToASharedStoreAndBack(t *testing.T) {
 		shared, local := filestore.Dir(t.TempDir()), filestore.Dir("")
 		restartWith := func(store filestore.Store) {
 			c.stop(c.nodes...)
-			c.configure = func(cfg *master.Config) { cfg.Batch, cfg.Files = batchqueue.New(), store }
+			c.configure = func(cfg *master.Config) { cfg.Batch, cfg.Files = batch.New(), store }
 			c.start(c.nodes...)
 			local = filestore.Dir(filepath.Join(c.follower().raft.Dir, "files"))
 		}

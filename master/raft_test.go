@@ -45,7 +45,7 @@ func newTrio(t *testing.T) *trio {
 
 // A trioLoad is two slaves and a framework with a batch of tasks.
 type trioLoad struct {
-	*batch
+	*batchScheduler
 	session   *framework.Session
 	framework *synccluster.Process
 	slaves    []*synccluster.Process
@@ -53,13 +53,13 @@ type trioLoad struct {
 
 // load starts them.
 func (c *trio) load(tasks int, addresses []string) *trioLoad {
-	l := &trioLoad{batch: newBatch(tasks)}
+	l := &trioLoad{batchScheduler: newBatch(tasks)}
 	for i := range 2 {
 		s := newSlave(c.t, c.network, fmt.Sprintf("s%d", i), addresses...)
 		l.slaves = append(l.slaves, synccluster.Start(c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
 	}
 	var err error
-	l.session, err = framework.New(framework.Config{Name: "batch", Masters: addresses, Network: c.network}, l.batch)
+	l.session, err = framework.New(framework.Config{Name: "batch", Masters: addresses, Network: c.network}, l.batchScheduler)
 	require.NoError(c.t, err)
 	l.framework = synccluster.Start(c.t.Context(), l.session.Run)
 	return l

@@ -13,7 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/harness"
-	"github.com/meros-project/meros/internal/testutil/postgres"
+	pgserver "github.com/meros-project/meros/internal/testutil/postgres"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 // Each run takes an order that commits and one that rolls back, and dies one step later than the run
 // before. Each is also a deploy with another Retry.
 func TestOutbox_SurvivesAKillAtEveryStep(t *testing.T) {
-	server := postgres.Start(t)
+	server := pgserver.Start(t)
 	db, err := pgx.Connect(t.Context(), server.URL)
 	require.NoError(t, err)
 	defer db.Close(t.Context())
@@ -78,7 +78,7 @@ func TestOutbox_SurvivesAKillAtEveryStep(t *testing.T) {
 
 // Users of PgBouncer choose these modes, in which pgx does not know the types of parameters.
 func TestOutbox_WithoutPreparedStatements(t *testing.T) {
-	server := postgres.Start(t)
+	server := pgserver.Start(t)
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
 		ctx := t.Context()
 		cfg, err := pgxpool.ParseConfig(server.URL)

@@ -19,7 +19,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/electiontest"
 	"github.com/meros-project/meros/examples/postgres"
-	server "github.com/meros-project/meros/internal/testutil/postgres"
+	pgserver "github.com/meros-project/meros/internal/testutil/postgres"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/backup"
@@ -54,7 +54,7 @@ func connect(t *testing.T, url, schema string, dial func(ctx context.Context, ad
 }
 
 func TestElector_Contract(t *testing.T) {
-	url := server.Start(t).URL
+	url := pgserver.Start(t).URL
 	electiontest.Run(t, electiontest.Of(3, func(t *testing.T) func(string) election.Elector {
 		db := connect(t, url, "s"+strings.ToLower(rand.Text()), nil)
 		return func(string) election.Elector { return postgres.New(db, ttl) }
@@ -81,7 +81,7 @@ func (w wire) dial(ctx context.Context, address string) (net.Conn, error) {
 // Three nodes with the built-in CA have the newest features, and keep them when the leader loses
 // the database.
 func TestElector_SecuredCluster(t *testing.T) {
-	url, ctx := server.Start(t).URL, t.Context()
+	url, ctx := pgserver.Start(t).URL, t.Context()
 	var nodes []*meros.Node
 	var wires []wire
 	var credentials []*pki.Credentials
@@ -150,7 +150,7 @@ func TestElector_SecuredCluster(t *testing.T) {
 }
 
 func TestElector_Restore(t *testing.T) {
-	url := server.Start(t).URL
+	url := pgserver.Start(t).URL
 	key, err := backup.NewKey()
 	require.NoError(t, err)
 	place := filestore.Dir(t.TempDir())

@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
-	server "github.com/meros-project/meros/internal/testutil/postgres"
+	pgserver "github.com/meros-project/meros/internal/testutil/postgres"
 )
 
 func TestStore_BatchesAreBoundedInBytes(t *testing.T) {
-	db, err := pgxpool.New(t.Context(), server.Start(t).URL)
+	db, err := pgxpool.New(t.Context(), pgserver.Start(t).URL)
 	require.NoError(t, err)
 	defer db.Close()
 	s := store{db: db, ttl: 10 * time.Minute}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 )
 
 // A change is a call in the form that a standby sends to the leader.
@@ -41,17 +41,21 @@ func (c *Chronos) apply(ch change, done func(error)) {
 		}
 		c.addJob(j, false, done)
 	case verbDelete:
-		c.ask(done, func(id uint64) core.Event { return core.Delete{ID: id, Name: ch.Name} })
+		c.ask(done, func(id uint64) chronoscore.Event { return chronoscore.Delete{ID: id, Name: ch.Name} })
 	case verbRun:
-		c.ask(done, func(id uint64) core.Event { return core.RunNow{ID: id, Name: ch.Name, Arguments: ch.Arguments} })
+		c.ask(done, func(id uint64) chronoscore.Event {
+			return chronoscore.RunNow{ID: id, Name: ch.Name, Arguments: ch.Arguments}
+		})
 	case verbKill:
-		c.ask(done, func(id uint64) core.Event { return core.Kill{ID: id, Name: ch.Name} })
+		c.ask(done, func(id uint64) chronoscore.Event { return chronoscore.Kill{ID: id, Name: ch.Name} })
 	case verbSucceed:
-		c.ask(done, func(id uint64) core.Event { return core.Succeed{ID: id, Name: ch.Name} })
+		c.ask(done, func(id uint64) chronoscore.Event { return chronoscore.Succeed{ID: id, Name: ch.Name} })
 	case verbReport:
-		c.ask(done, func(id uint64) core.Event { return core.Report{ID: id, Task: ch.Name, Code: ch.Code} })
+		c.ask(done, func(id uint64) chronoscore.Event { return chronoscore.Report{ID: id, Task: ch.Name, Code: ch.Code} })
 	case verbProgress:
-		c.ask(done, func(id uint64) core.Event { return core.Progress{ID: id, Task: ch.Name, Elements: ch.Elements} })
+		c.ask(done, func(id uint64) chronoscore.Event {
+			return chronoscore.Progress{ID: id, Task: ch.Name, Elements: ch.Elements}
+		})
 	default:
 		done(&Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("the leader does not know the call %.40q", ch.Verb)})
 	}

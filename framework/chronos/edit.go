@@ -3,7 +3,7 @@ package chronos
 import (
 	"time"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/internal/base/lazy"
 )
 
@@ -12,7 +12,7 @@ var filledStart = lazy.Regexp(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(Z|[+-]\d\d
 
 // checkNew is check for a definition that is about to be stored. It also refuses malformed schedules
 // and periods. A stored job that has one keeps its meaning, and can still be resumed and run.
-func (c *Chronos) checkNew(j Job, now time.Time) (*core.Job, *Error) {
+func (c *Chronos) checkNew(j Job, now time.Time) (*chronoscore.Job, *Error) {
 	def, bad := c.check(j, now)
 	if bad != nil {
 		return nil, bad
@@ -26,7 +26,7 @@ func (c *Chronos) checkNew(j Job, now time.Time) (*core.Job, *Error) {
 // checkEdit is checkNew for a job that may replace a stored one. A schedule without a start keeps the
 // stored start if the edit is about something else. Sending the same job again asks for new runs, and
 // so does enabling it.
-func (c *Chronos) checkEdit(j Job, now time.Time) (*core.Job, *Error) {
+func (c *Chronos) checkEdit(j Job, now time.Time) (*chronoscore.Job, *Error) {
 	def, bad := c.checkNew(j, now)
 	if bad != nil || len(j.Parents) > 0 || !startsNow(&j) {
 		return def, bad

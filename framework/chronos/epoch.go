@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/store"
@@ -15,14 +15,14 @@ import (
 // The hold does not suffice: a snapshot has none, and Chronos may start after its end.
 type epochRecord struct {
 	Epoch      uint64 `json:"epoch"`
-	RestoredAt int64  `json:"restoredAt,omitempty"` // as in core.Loaded
+	RestoredAt int64  `json:"restoredAt,omitempty"` // as in chronoscore.Loaded
 }
 
 // currentEpochRecord brings the stored record up to date, and reports whether it must be written.
-func currentEpochRecord(entries []store.Entry, jobs []core.Stored, epoch uint64, now int64) (_ epochRecord, changed bool) {
+func currentEpochRecord(entries []store.Entry, jobs []chronoscore.Stored, epoch uint64, now int64) (_ epochRecord, changed bool) {
 	var stored epochRecord
 	found := len(entries) > 0 && json.Unmarshal(entries[0].Value, &stored) == nil
-	inDoubt := !found && slices.ContainsFunc(jobs, func(s core.Stored) bool { return s.Job.Patient })
+	inDoubt := !found && slices.ContainsFunc(jobs, func(s chronoscore.Stored) bool { return s.Job.Patient })
 
 	current := epochRecord{Epoch: epoch, RestoredAt: min(stored.RestoredAt, now)} // the clock may have been ahead
 	if inDoubt || recovery.RolledBack(stored.Epoch, epoch) {

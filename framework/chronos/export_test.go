@@ -3,7 +3,7 @@ package chronos
 import (
 	"bytes"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 )
 
 // Routes returns the handlers by pattern.
@@ -17,7 +17,7 @@ func AddUnmarkedJob(c *Chronos, j Job) error {
 	}
 	def.Spec = bytes.TrimSuffix(def.Spec, []byte(argumentsSuffix))
 	done := make(chan error, 1)
-	c.ask(func(err error) { done <- err }, func(id uint64) core.Event { return core.Put{ID: id, Job: *def} })
+	c.ask(func(err error) { done <- err }, func(id uint64) chronoscore.Event { return chronoscore.Put{ID: id, Job: *def} })
 	return <-done
 }
 

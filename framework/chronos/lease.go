@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 )
 
 // A long lease lets a run outlast a restart of its slave or of the masters. A short one lets the next
@@ -12,7 +12,7 @@ import (
 const minDefaultLease, maxDefaultLease = 30 * time.Second, 10 * time.Minute
 
 // leaseFor returns the lease of a job that states none. A dependent job has no schedule.
-func (cfg Config) leaseFor(s *core.Schedule) time.Duration {
+func (cfg Config) leaseFor(s *chronoscore.Schedule) time.Duration {
 	if cfg.Lease != 0 {
 		return max(cfg.Lease, 0)
 	}
@@ -22,7 +22,9 @@ func (cfg Config) leaseFor(s *core.Schedule) time.Duration {
 	return min(max(periodOf(s)/2, minDefaultLease), maxDefaultLease)
 }
 
-func repeats(s *core.Schedule) bool { return s != nil && (s.Count == core.Forever || s.Count > 1) }
+func repeats(s *chronoscore.Schedule) bool {
+	return s != nil && (s.Count == chronoscore.Forever || s.Count > 1)
+}
 
 // leaseWarnings is about a job that states a lease beyond its period. A client that edits the answer
 // to a GET does so unawares, since that has the default for the old schedule.
@@ -41,7 +43,7 @@ func (c *Chronos) leaseWarnings(j Job) []string {
 
 // periodOf returns the time between two runs. For a crontab expression it is the shortest of a sample
 // from a fixed date, so that a job that is submitted again is unchanged.
-func periodOf(s *core.Schedule) time.Duration {
+func periodOf(s *chronoscore.Schedule) time.Duration {
 	if s.Calendar == nil {
 		return s.Target(1).Sub(s.Start)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -29,8 +29,8 @@ func (c *Chronos) servePatch(w http.ResponseWriter, r *http.Request) error {
 		j.Disabled = disabled
 		return encodeSpec(j)
 	}
-	request := func(id uint64) core.Event {
-		return core.SetDisabled{ID: id, Name: name, Disabled: disabled, EditSpec: editSpec, IfSpec: authorized}
+	request := func(id uint64) chronoscore.Event {
+		return chronoscore.SetDisabled{ID: id, Name: name, Disabled: disabled, EditSpec: editSpec, IfSpec: authorized}
 	}
 	if err := c.wait(r, func(done func(error)) { c.ask(c.trackAdd(name, done), request) }); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sosodev/duration"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/internal/base/lazy"
 )
@@ -26,7 +26,7 @@ var times = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04
 
 // parseSchedule reads a schedule. The text that it returns means the same whenever it is read: an interval without a start begins now.
 // A schedule that can be followed but is not allowed is returned together with the error.
-func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule, string, *Error) {
+func (z *zones) parseSchedule(text, zone string, now time.Time) (*chronoscore.Schedule, string, *Error) {
 	location := time.UTC
 	if zone != "" {
 		l, err := z.Load(zone)
@@ -43,7 +43,7 @@ func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule,
 		parts[3] = "PT0S"
 		text += "T0S"
 	}
-	s := &core.Schedule{Count: core.Forever}
+	s := &chronoscore.Schedule{Count: chronoscore.Forever}
 	if parts[1] != "" {
 		n, err := strconv.ParseUint(parts[1], 10, 31)
 		if err != nil {
@@ -70,7 +70,7 @@ func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule,
 			s.MoveTo(location)
 		}
 	}
-	if s.Count > 1 || s.Count == core.Forever {
+	if s.Count > 1 || s.Count == chronoscore.Forever {
 		if next := s.Target(1).Sub(s.Start); next < time.Second {
 			if next <= 0 {
 				s = nil
@@ -101,22 +101,22 @@ func parseStart(text string) (t time.Time, err error) {
 }
 
 // parsePeriod keeps what the calendar counts apart from what the clock does.
-func parsePeriod(text string) (core.Period, error) {
+func parsePeriod(text string) (chronoscore.Period, error) {
 	d, err := duration.Parse(text)
 	if err != nil || len(text) < 3 || strings.HasSuffix(text, "T") {
-		return core.Period{}, fmt.Errorf("must be an ISO-8601 period such as PT10M or P1D")
+		return chronoscore.Period{}, fmt.Errorf("must be an ISO-8601 period such as PT10M or P1D")
 	}
 	months, days := d.Years*12+d.Months, d.Weeks*7+d.Days
 	seconds := d.Hours*3600 + d.Minutes*60 + d.Seconds
 	switch {
 	case d.Negative || months < 0 || days < 0 || seconds < 0:
-		return core.Period{}, fmt.Errorf("must not be negative")
+		return chronoscore.Period{}, fmt.Errorf("must not be negative")
 	case months != math.Trunc(months) || days != math.Trunc(days):
-		return core.Period{}, fmt.Errorf("must have whole years, months, weeks and days")
+		return chronoscore.Period{}, fmt.Errorf("must have whole years, months, weeks and days")
 	case !(months <= 1200 && days <= 36600 && seconds <= 36600*24*3600):
-		return core.Period{}, fmt.Errorf("must be at most a hundred years")
+		return chronoscore.Period{}, fmt.Errorf("must be at most a hundred years")
 	}
-	return core.Period{Months: int(months), Days: int(days), Time: time.Duration(seconds * float64(time.Second))}, nil
+	return chronoscore.Period{Months: int(months), Days: int(days), Time: time.Duration(seconds * float64(time.Second))}, nil
 }
 
 // wellFormedPeriod matches a period in which each number has a unit, and the units come once and in
@@ -124,7 +124,7 @@ func parsePeriod(text string) (core.Period, error) {
 var wellFormedPeriod = lazy.Regexp(`^P([\d.]+Y)?([\d.]+M)?([\d.]+W)?([\d.]+D)?(T([\d.]+H)?([\d.]+M)?([\d.]+S)?)?$`)
 
 // checkSyntax refuses the mistakes that the parsers have passed over in a job's schedule and periods.
-func checkSyntax(j *Job, schedule *core.Schedule) *Error {
+func checkSyntax(j *Job, schedule *chronoscore.Schedule) *Error {
 	const rule = "must have a unit after each number, in the order of P1Y2M3W4DT5H6M7S"
 	for _, f := range []struct{ field, value string }{{"epsilon", j.Epsilon}, {"lease", j.Lease}} {
 		if f.value != "" && !wellFormedPeriod().MatchString(f.value) {
@@ -162,7 +162,7 @@ func parseSpan(field, text string, least, most time.Duration) (time.Duration, *E
 }
 
 // parseCrontab reads a schedule that is a crontab expression.
-func parseCrontab(text string, location *time.Location, now time.Time) (*core.Schedule, string, *Error) {
+func parseCrontab(text string, location *time.Location, now time.Time) (*chronoscore.Schedule, string, *Error) {
 	const allowed = "must be a repeating interval such as R/2026-03-01T09:00:00Z/P1D, or a crontab expression of five fields such as */5 * * * *"
 	crontab, err := calendar.ParseCrontab(text, location)
 	if err != nil {
@@ -171,5 +171,5 @@ func parseCrontab(text string, location *time.Location, now time.Time) (*core.Sc
 	if crontab.Next(now).IsZero() {
 		return nil, "", wrong("schedule", text, "must match at least one future time")
 	}
-	return &core.Schedule{Calendar: crontab, Text: text + " " + location.String(), Count: core.Forever}, text, nil
+	return &chronoscore.Schedule{Calendar: crontab, Text: text + " " + location.String(), Count: chronoscore.Forever}, text, nil
 }

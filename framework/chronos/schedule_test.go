@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 )
 
 func TestSchedulesAreReadAsTheirZoneHasThem(t *testing.T) {
@@ -45,7 +45,7 @@ func TestSchedulesAreReadAsTheirZoneHasThem(t *testing.T) {
 		again, _, bad := z.parseSchedule(kept, x.zone, now.Add(100*time.Hour))
 		require.Nil(t, bad, kept)
 		require.True(t, s.Anew || s.Equal(again), kept)
-		for _, s := range []*core.Schedule{s, again} { // what is kept means the same later
+		for _, s := range []*chronoscore.Schedule{s, again} { // what is kept means the same later
 			at := now
 			for i, want := range x.want {
 				if s.Calendar != nil {
@@ -75,7 +75,7 @@ func TestACrontabIsDueOnceInTheHourThatComesTwice(t *testing.T) {
 
 func TestAnotherCrontabOrZoneIsAnotherSchedule(t *testing.T) {
 	var z zones
-	read := func(text, zone string) *core.Schedule {
+	read := func(text, zone string) *chronoscore.Schedule {
 		s, _, bad := z.parseSchedule(text, zone, time.Date(2026, 3, 27, 12, 0, 0, 0, time.UTC))
 		require.Nil(t, bad)
 		return s

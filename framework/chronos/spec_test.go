@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -55,7 +55,7 @@ func TestTaskCommand(t *testing.T) {
 	} {
 		j, _ := decode(t, `{"name":"a","cpus":1,"mem":1,"disk":1,`+body+`}`)
 		require.Nil(t, checkRun(&j), body)
-		got := command(&j, core.Run{})
+		got := command(&j, chronoscore.Run{})
 		got.Environment = nil
 		require.Equal(t, want, *got, body)
 	}
@@ -66,7 +66,7 @@ func TestTaskContainer(t *testing.T) {
 		"parameters":[{"key":"label","value":"a=b"},{"key":"env","value":"A=docker"},{"key":"user","value":7},{"key":"log-opt","value":"tag=a"}]}}`)
 	require.Equal(t, []string{"container.parameters[3]: ignored: it sets log-opt, but a task's output goes to its sandbox"}, warnings)
 	require.Nil(t, checkRun(&j))
-	got, err := task(&j, core.Run{})
+	got, err := task(&j, chronoscore.Run{})
 	require.Nil(t, err)
 	require.Equal(t, []any{offer.NetworkBridge, offer.PullAlways, "7"}, []any{got.Task.Network, got.Task.Image.Pull, got.Task.Command.User})
 	require.Equal(t, []resource.Label{{Key: "a", Value: "b"}}, got.Task.Labels)

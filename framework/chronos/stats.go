@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -88,7 +88,7 @@ func (c *Chronos) whyWaiting(name string) string {
 		return ""
 	}
 	for i := range runs {
-		if w, waits := l.Explain(offer.TaskID(core.TaskID(runs[i].Due, runs[i].Attempt, name))); waits {
+		if w, waits := l.Explain(offer.TaskID(chronoscore.TaskID(runs[i].Due, runs[i].Attempt, name))); waits {
 			return w.Why
 		}
 	}
@@ -103,7 +103,7 @@ func (r *Row) show(job string) map[string]any {
 		}
 		return t.UTC().Format("01/02/06 15:04:05")
 	}
-	status := map[string]string{string(core.Failure): "Fail"}[r.Status]
+	status := map[string]string{string(chronoscore.Failure): "Fail"}[r.Status]
 	if status == "" { // Success, Running, and those that the original does not have: Lost, Killed, Missed
 		status = r.Status[:1] + strings.ToLower(r.Status[1:])
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/chronos/internal/core"
+	"github.com/meros-project/meros/framework/chronos/internal/chronoscore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -19,7 +19,7 @@ func TestTask_StoredJobWithRoleGPUsAndParameters(t *testing.T) {
 	require.NoError(t, err)
 	j, err := decodeSpec(stored)
 	require.NoError(t, err)
-	got, bad := task(&j, core.Run{})
+	got, bad := task(&j, chronoscore.Run{})
 	require.Nil(t, bad)
 	require.Equal(t, "a", got.Role)
 	require.Equal(t, resource.Units(2), got.Task.Resources.Scalar(resource.GPUs))
@@ -33,7 +33,7 @@ func TestTask_StoredJobWithSecrets(t *testing.T) {
 	require.NoError(t, err)
 	j, err := decodeSpec(stored)
 	require.NoError(t, err)
-	got, bad := task(&j, core.Run{})
+	got, bad := task(&j, chronoscore.Run{})
 	require.Nil(t, bad)
 	require.Equal(t, []offer.SecretRef{{Name: "a/db", Variable: "PASSWORD"}, {Name: "a/key", Path: "key", Owner: "7:8", Mode: 0o440}}, got.Task.Secrets)
 }
@@ -45,7 +45,7 @@ func storedTask(t *testing.T, path string) (Job, launcher.Task) {
 	j, err := decodeSpec(stored)
 	require.NoError(t, err)
 	require.Equal(t, string(stored), string(encodeSpec(j)))
-	got, bad := task(&j, core.Run{})
+	got, bad := task(&j, chronoscore.Run{})
 	require.Nil(t, bad)
 	return j, got
 }
@@ -63,7 +63,7 @@ func TestTask_StoredJobWithCPULimit(t *testing.T) {
 	require.EqualValues(t, 1000, got.Task.Resources.Scalar("gpu_shares"))
 
 	j.CPULimit = 0.5
-	_, bad := task(&j, core.Run{})
+	_, bad := task(&j, chronoscore.Run{})
 	require.ErrorContains(t, bad, "at least cpus")
 }
 
@@ -81,12 +81,12 @@ func TestTask_StoredJobWithShellArguments(t *testing.T) {
 	j, got := storedTask(t, "testdata/stored-arguments.jsonl")
 	require.True(t, j.NotifyOnSuccess)
 	require.Equal(t, "ls -l $HOME", got.Task.Command.Value)
-	require.Equal(t, "ls '$x'", command(&j, core.Run{Arguments: "$x"}).Value)
+	require.Equal(t, "ls '$x'", command(&j, chronoscore.Run{Arguments: "$x"}).Value)
 
 	object, _, _ := bytes.Cut(encodeSpec(j), []byte("\n"))
 	earlier, err := decodeSpec(object)
 	require.NoError(t, err)
-	require.Equal(t, "ls;", command(&earlier, core.Run{}).Value)
+	require.Equal(t, "ls;", command(&earlier, chronoscore.Run{}).Value)
 	require.Equal(t, object, encodeSpec(earlier), "pausing it changes nothing else")
 }
 
@@ -103,13 +103,13 @@ func TestTask_StoredJobWithHostRoots(t *testing.T) {
 // A retry inherits where its own run has failed, and the next run cannot take that history from it.
 // Without retries, the next run is what tries another slave.
 func TestTask_Lineage(t *testing.T) {
-	lineage := func(j Job, r core.Run) string {
+	lineage := func(j Job, r chronoscore.Run) string {
 		j.CPUs, j.Mem, j.Disk = 1, 32, 32
 		got, bad := task(&j, r)
 		require.Nil(t, bad)
 		return got.Lineage
 	}
-	first, retry, next := core.Run{Due: 60_000}, core.Run{Due: 60_000, Attempt: 1, Failures: 1}, core.Run{Due: 120_000}
+	first, retry, next := chronoscore.Run{Due: 60_000}, chronoscore.Run{Due: 60_000, Attempt: 1, Failures: 1}, chronoscore.Run{Due: 120_000}
 
 	retried := NewJob("tick", "true")
 	require.Equal(t, lineage(retried, first), lineage(retried, retry))

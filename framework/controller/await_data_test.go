@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/kindapi"
@@ -17,19 +17,19 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func (s *sim) applyAwaitingData(name string, spec script) {
+func (s *simCluster) applyAwaitingData(name string, spec script) {
 	text, _ := json.Marshal(spec)
-	require.Nil(s.t, s.do(core.Request{Verb: core.ApplyAwaitingData, Name: name, Spec: text}).Err)
+	require.Nil(s.t, s.do(controllercore.Request{Verb: controllercore.ApplyAwaitingData, Name: name, Spec: text}).Err)
 }
 
-func (s *sim) emptyVolumes(name string) []string {
-	return s.do(core.Request{Verb: core.Get, Name: name}).Object.Empty
+func (s *simCluster) emptyVolumes(name string) []string {
+	return s.do(controllercore.Request{Verb: controllercore.Get, Name: name}).Object.Empty
 }
 
 // fill does what meros volumes recover asks of a controller.
-func (s *sim) fill(name, volume string) {
+func (s *simCluster) fill(name, volume string) {
 	for _, h := range []kindapi.Hold{{Token: "t"}, {Token: "t", Filled: []int{0}}, {Token: "t", Release: true}} {
-		require.Nil(s.t, s.do(core.Request{Verb: core.Hold, Name: name, Volumes: strings.TrimSuffix(volume, ".0"), Hold: h}).Err)
+		require.Nil(s.t, s.do(controllercore.Request{Verb: controllercore.Hold, Name: name, Volumes: strings.TrimSuffix(volume, ".0"), Hold: h}).Err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestAwaitData_AWaitingObjectCanBeDeleted(t *testing.T) {
 }
 
 // loseDatabase runs the object "a" with a volume, and marks its slave gone.
-func loseDatabase(t *testing.T, spec script) *sim {
+func loseDatabase(t *testing.T, spec script) *simCluster {
 	s := simulate(t, 1, scriptKind())
 	s.apply("a", spec)
 	slave := s.await("a", tally{Ready: 1})[0].At.Slave
@@ -100,7 +100,7 @@ func loseDatabase(t *testing.T, spec script) *sim {
 }
 
 // requireNoRestart counts the process that has ended with its slave too.
-func (s *sim) requireNoRestart() {
+func (s *simCluster) requireNoRestart() {
 	s.t.Helper()
 	s.Run(time.Minute)
 	require.Len(s.t, s.f.Processes(), 1)
@@ -108,10 +108,10 @@ func (s *sim) requireNoRestart() {
 
 func TestOnLoss_ATaskAwaitsItsData(t *testing.T) {
 	database := script{Keys: keys(1), Volume: true}
-	for name, meanwhile := range map[string]func(*sim){
-		"Steady":   func(*sim) {},
-		"Takeover": (*sim).restart,
-		"Replaced": func(s *sim) {
+	for name, meanwhile := range map[string]func(*simCluster){
+		"Steady":   func(*simCluster) {},
+		"Takeover": (*simCluster).restart,
+		"Replaced": func(s *simCluster) {
 			s.Run(time.Minute)
 			s.apply("a", script{Volume: true})
 			s.Run(10 * time.Second)

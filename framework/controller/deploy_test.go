@@ -17,7 +17,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -103,7 +103,7 @@ func TestDeploy_OlderBuildYieldsAndKeepsFields(t *testing.T) {
 	}})
 	stored := func(size int) string {
 		until(m, old, "a", func(o Object[narrow, narrow]) bool { return o.Status.Size == size })
-		reply, err := old.request(m.ctx, core.Request{Verb: core.Get, Name: "a"})
+		reply, err := old.request(m.ctx, controllercore.Request{Verb: controllercore.Get, Name: "a"})
 		require.NoError(t, err)
 		return fmt.Sprintf("[%s,%s]", reply.Object.Spec, reply.Object.Status)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 )
 
 // expiring has an object deleted some time after all its tasks have finished.
@@ -23,7 +23,7 @@ func expiring(after time.Duration) Kind[script, tally] {
 	return kind
 }
 
-func (s *sim) exists(name string) bool { return s.get(name).Generation > 0 }
+func (s *simCluster) exists(name string) bool { return s.get(name).Generation > 0 }
 
 func TestDeleteAfter_CountsFromTheFirstPassThatAsks(t *testing.T) {
 	for _, after := range []time.Duration{0, 20 * time.Second, 5 * time.Minute} {
@@ -85,6 +85,6 @@ func TestDeleteAfter_NeverWipesVolumes(t *testing.T) {
 
 func TestDeleteAfter_RefusesANegativeDuration(t *testing.T) {
 	kind := expiring(-time.Second)
-	r := kind.pass(core.Input{Record: core.Record{Spec: json.RawMessage("{}"), Status: json.RawMessage("{}")}})
+	r := kind.pass(controllercore.Input{Record: controllercore.Record{Spec: json.RawMessage("{}"), Status: json.RawMessage("{}")}})
 	require.Contains(t, r.Err, "DeleteAfter -1s: is out of range")
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
-	placement "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -47,9 +47,9 @@ func onEverySlave(o *scripted, p *Pass) error {
 
 // A fleet is a core with one object, whose tasks succeed at once on the slaves that are connected.
 type fleet struct {
-	*core.Core
+	*controllercore.Core
 	t        *testing.T
-	cfg      core.Config
+	cfg      controllercore.Config
 	now      time.Time
 	stored   map[string][]byte
 	slaves   []Slave
@@ -72,42 +72,42 @@ func newFleet(t *testing.T, slaves, maxTasks int, reconcile func(*scripted, *Pas
 }
 
 func (f *fleet) takeOver() {
-	loaded := core.Loaded{Epoch: 1}
+	loaded := controllercore.Loaded{Epoch: 1}
 	for _, key := range slices.Sorted(maps.Keys(f.stored)) {
 		loaded.Entries = append(loaded.Entries, keyvalue.Entry{Key: key, Value: f.stored[key]})
 	}
-	f.Core = core.New(f.cfg)
+	f.Core = controllercore.New(f.cfg)
 	f.step(loaded)
 }
 
-func (f *fleet) step(first core.Event) {
-	var ends []placement.Outcome
-	for events := []core.Event{first}; len(events) > 0; events = events[1:] {
+func (f *fleet) step(first controllercore.Event) {
+	var ends []core.Outcome
+	for events := []controllercore.Event{first}; len(events) > 0; events = events[1:] {
 		end := func(task offer.TaskID, slave offer.SlaveID, state offer.State) {
-			ends = append(ends, placement.Outcome{Kind: placement.Ended, Task: task, Progress: &placement.Progress{},
+			ends = append(ends, core.Outcome{Kind: core.Ended, Task: task, Progress: &core.Progress{},
 				Status: offer.Status{State: state, SlaveID: slave}})
 		}
 		for _, e := range f.Step(f.now, events[0], nil) {
 			switch e := e.(type) {
-			case core.Commit:
+			case controllercore.Commit:
 				f.commit(e.Changes)
-				events = append(events, core.Committed{Token: e.Token})
-			case core.Launch:
+				events = append(events, controllercore.Committed{Token: e.Token})
+			case controllercore.Launch:
 				if slave := e.Saved.Task.Slave; !f.away[slave] {
 					f.launches++
 					end(e.Task, slave, offer.Finished)
 				}
-			case core.Kill:
+			case controllercore.Kill:
 				end(e.Task, "", offer.Killed)
-			case core.WatchSlaves:
-				events = append(events, core.SlavesListed{Slaves: f.slaves})
-			case core.CheckSlaves:
+			case controllercore.WatchSlaves:
+				events = append(events, controllercore.SlavesListed{Slaves: f.slaves})
+			case controllercore.CheckSlaves:
 				accounted := slices.DeleteFunc(slices.Clone(e), func(id offer.SlaveID) bool { return f.away[id] })
-				events = append(events, core.SlavesChecked{Asked: e, Accounted: accounted, Gone: f.gone})
+				events = append(events, controllercore.SlavesChecked{Asked: e, Accounted: accounted, Gone: f.gone})
 			}
 		}
 		if len(ends) > 0 && len(events) == 1 { // the last batch is stored by now
-			events = append(events, core.Reported{Token: 1, Outcomes: ends})
+			events = append(events, controllercore.Reported{Token: 1, Outcomes: ends})
 			ends = nil
 		}
 	}
@@ -130,19 +130,19 @@ func (f *fleet) run(d time.Duration) {
 	end := f.now.Add(d)
 	for at := f.Deadline(); !at.IsZero() && !at.After(end); at = f.Deadline() {
 		f.now = at
-		f.step(core.Tick{})
+		f.step(controllercore.Tick{})
 	}
 	f.now = end
 }
 
 func (f *fleet) apply(command string) {
-	f.step(core.Asked{Request: core.Request{Verb: core.Apply, Name: "all", Spec: fmt.Appendf(nil, `{"command":%q}`, command)}})
+	f.step(controllercore.Asked{Request: controllercore.Request{Verb: controllercore.Apply, Name: "all", Spec: fmt.Appendf(nil, `{"command":%q}`, command)}})
 	f.run(10 * time.Second)
 }
 
 func (f *fleet) list(slaves ...Slave) {
 	f.slaves = slaves
-	f.step(core.SlavesListed{Slaves: slaves})
+	f.step(controllercore.SlavesListed{Slaves: slaves})
 }
 
 // expect checks the object's status, and how many records it has.
@@ -190,7 +190,7 @@ func TestFleet_Simulated(t *testing.T) {
 func TestFleet_StatusWaitsForTheLastPart(t *testing.T) {
 	f := newFleet(t, 0, 0, func(o *scripted, p *Pass) error {
 		if o.Status.Finished == 0 {
-			for _, key := range keys(core.MaxEdits + 1) {
+			for _, key := range keys(controllercore.MaxEdits + 1) {
 				p.Start(key, "", o.Spec.task())
 			}
 			o.Status.Finished++
@@ -198,12 +198,12 @@ func TestFleet_StatusWaitsForTheLastPart(t *testing.T) {
 		return nil
 	})
 	f.apply("true")
-	f.expect(1, core.MaxEdits+1)
+	f.expect(1, controllercore.MaxEdits+1)
 }
 
 func TestFleet_PartKeepsAWipeWithItsStop(t *testing.T) {
-	whole := core.Result{Stops: []string{"a", "b"}, Wipes: []string{"b", "a"}, Taken: []int{0}, Finalized: true}
-	require.Equal(t, core.Result{Partial: true, Stops: []string{"a"}, Wipes: []string{"a"}}, whole.Part(1))
+	whole := controllercore.Result{Stops: []string{"a", "b"}, Wipes: []string{"b", "a"}, Taken: []int{0}, Finalized: true}
+	require.Equal(t, controllercore.Result{Partial: true, Stops: []string{"a"}, Wipes: []string{"a"}}, whole.Part(1))
 }
 
 func TestFleet_ForgettingMakesRoom(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -26,7 +26,7 @@ const (
 )
 
 // announce is the verb of a message that has only an announcement.
-const announce core.Verb = "announce"
+const announce controllercore.Verb = "announce"
 
 // An announcement is what the leader needs to know of a standby.
 type announcement struct {
@@ -63,8 +63,8 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	}
 	l := in.leading()
 	if l == nil {
-		text, _ := json.Marshal(forwarded{core.Request{Verb: announce}, in.announcement()}) // strings and numbers
-		_ = s.MessageInstance(framework.LeadingInstance, text)                              // it is repeated
+		text, _ := json.Marshal(forwarded{controllercore.Request{Verb: announce}, in.announcement()}) // strings and numbers
+		_ = s.MessageInstance(framework.LeadingInstance, text)                                        // it is repeated
 		return nil
 	}
 	var problems []offer.Problem
@@ -72,7 +72,7 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	case own.Blocked:
 		problems = append(problems, in.blockedProblem("reconciles nothing, because its leading instance", in.address, own.Last))
 	case own.Last != nil:
-		l.step(core.Unblocked{Block: *own.Last, Local: true})
+		l.step(controllercore.Unblocked{Block: *own.Last, Local: true})
 	}
 	if h.blockedLeft > 0 && len(problems) == 0 {
 		problems = append(problems, in.blockedProblem("has a standby that", h.blocked.Address, h.blocked.State.Last))
@@ -85,7 +85,7 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	return nil
 }
 
-func (in *instance) blockedProblem(who, address string, b *core.Block) offer.Problem {
+func (in *instance) blockedProblem(who, address string, b *controllercore.Block) offer.Problem {
 	message := who + " is blocked"
 	if address != "" {
 		message += " on node " + address
@@ -103,7 +103,7 @@ func (h *handover) hear(l *leadership, standby *announcement) {
 			h.blockedLeft = 3 * announceEvery
 			return
 		}
-		l.step(core.Unblocked{Block: *last})
+		l.step(controllercore.Unblocked{Block: *last})
 	}
 	switch own := l.in.watchdog.status(); {
 	case l.yielding:
@@ -125,11 +125,11 @@ func (l *leadership) yield(why string) {
 }
 
 // leavesToSuccessor reports whether a request gets no answer for now, so that its caller repeats it.
-func (l *leadership) leavesToSuccessor(q *core.Request) bool {
+func (l *leadership) leavesToSuccessor(q *controllercore.Request) bool {
 	if l.yielding {
 		return true
 	}
 	own := l.in.watchdog.status()
-	needsCallback := q.Verb.Writes() && q.Verb != core.Delete
+	needsCallback := q.Verb.Writes() && q.Verb != controllercore.Delete
 	return needsCallback && own.Blocked && time.Since(own.since) < handoverTime
 }

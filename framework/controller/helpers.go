@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/jsonvalue"
@@ -31,7 +31,7 @@ func Revision(values ...any) string {
 // CheckTask returns the error with which [Pass.Start] would refuse a task. Call it in Kind.Validate,
 // so that a bad spec is refused instead of making every pass fail. It does not check access rights.
 func CheckTask(t launcher.Task) error {
-	_, err := core.Template{Task: &t}.Checked()
+	_, err := controllercore.Template{Task: &t}.Checked()
 	if _, refused := errors.AsType[*offer.Refusal](err); err != nil && !refused {
 		return offer.Refuse(offer.ReasonInvalidField, err.Error())
 	}

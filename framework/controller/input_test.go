@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -37,7 +37,7 @@ func TestInputs_PassesAndLimits(t *testing.T) {
 	passesAfter := func(value string) int64 {
 		s.Run(time.Second)
 		before := s.stats().Passes
-		require.Nil(t, s.do(core.Request{Verb: core.SetValue, Name: "a", Input: "load", Payload: []byte(value)}).Err)
+		require.Nil(t, s.do(controllercore.Request{Verb: controllercore.SetValue, Name: "a", Input: "load", Payload: []byte(value)}).Err)
 		s.Run(time.Second)
 		return s.stats().Passes - before
 	}
@@ -45,7 +45,7 @@ func TestInputs_PassesAndLimits(t *testing.T) {
 	first := s.get("a")
 	require.Zero(t, passesAfter("4.0"))
 	send := func(event, id, payload string) *offer.Refusal {
-		return s.do(core.Request{Verb: core.SendEvent, Name: "a", Input: event, EventID: id, Payload: []byte(payload)}).Err
+		return s.do(controllercore.Request{Verb: controllercore.SendEvent, Name: "a", Input: event, EventID: id, Payload: []byte(payload)}).Err
 	}
 	require.Nil(t, send("run-as", "no key", `""`))
 	for _, id := range keys(63) {
@@ -106,10 +106,10 @@ func TestHTTP_InputsAndLabels(t *testing.T) {
 func TestAdmitInput_TakesAScalarForAStringAsWritten(t *testing.T) {
 	s := &schema{inputs: []Input{Event[string]("push")}}
 	for _, text := range []string{"1234567", "12e4567", "1.10", "true"} {
-		got, err := s.admitInput(core.SendEvent, "push", []byte(text))
+		got, err := s.admitInput(controllercore.SendEvent, "push", []byte(text))
 		require.NoError(t, err)
 		require.Equal(t, `"`+text+`"`, string(got))
 	}
-	_, err := s.admitInput(core.SendEvent, "push", []byte("[1]"))
+	_, err := s.admitInput(controllercore.SendEvent, "push", []byte("[1]"))
 	require.ErrorContains(t, err, "(allowed: a string)")
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -33,7 +33,7 @@ func TestTakeover_ChangesNothing(t *testing.T) {
 	s.restart()
 	s.KillLeader(time.Second)
 	s.Run(20 * time.Minute)
-	require.Equal(t, core.Counters{Passes: 3}, s.stats().Counters)
+	require.Equal(t, controllercore.Counters{Passes: 3}, s.stats().Counters)
 	require.Len(t, s.f.Processes(), 7)
 }
 
@@ -116,7 +116,7 @@ func TestVolumes_StayUntilWiped(t *testing.T) {
 	runs := s.f.Processes()
 	require.Equal(t, volume(runs[0]), volume(runs[1]))
 	require.NotEqual(t, volume(runs[1]), volume(runs[2]))
-	require.ErrorContains(t, s.do(core.Request{Verb: core.Delete, Name: "a", Force: true}).Err, "has persistent volumes")
+	require.ErrorContains(t, s.do(controllercore.Request{Verb: controllercore.Delete, Name: "a", Force: true}).Err, "has persistent volumes")
 	s.remove("a", DeleteOptions{Wipe: true})
 	s.Run(time.Minute)
 	require.Equal(t, []string{"epoch"}, slices.Collect(maps.Keys(s.entries())), "slaves have confirmed both wipes")
@@ -128,8 +128,8 @@ func TestVolumes_HoldStopsTheTask(t *testing.T) {
 	s.apply("a", script{Keys: keys(1), Volume: true, Command: "serve"})
 	s.await("a", tally{Ready: 1})
 	volume := s.f.Processes()[0].Task.Resources.Volumes()[0].Volume.ID
-	hold := func(h kindapi.Hold) core.Reply {
-		return s.do(core.Request{Verb: core.Hold, Name: "a", Volumes: strings.TrimSuffix(volume, ".0"), Hold: h})
+	hold := func(h kindapi.Hold) controllercore.Reply {
+		return s.do(controllercore.Request{Verb: controllercore.Hold, Name: "a", Volumes: strings.TrimSuffix(volume, ".0"), Hold: h})
 	}
 	release := func() { hold(kindapi.Hold{Token: "mine", Release: true}) }
 	expire := func() { s.Run(30 * time.Second) }
@@ -188,9 +188,9 @@ func TestDelete_FinalizesFirst(t *testing.T) {
 	s.apply("stuck", script{Keys: keys(1), Volume: true})
 	s.await("stuck", tally{Ready: 1})
 	s.CutSlave(s.f.Processes()[2].Slave, 5*time.Minute)
-	require.Nil(t, s.do(core.Request{Verb: core.Delete, Name: "stuck", Wipe: true}).Err)
+	require.Nil(t, s.do(controllercore.Request{Verb: controllercore.Delete, Name: "stuck", Wipe: true}).Err)
 	s.Run(time.Minute)
-	require.ErrorContains(t, s.do(core.Request{Verb: core.Apply, Name: "stuck", Spec: []byte("{}")}).Err, "is being deleted")
+	require.ErrorContains(t, s.do(controllercore.Request{Verb: controllercore.Apply, Name: "stuck", Spec: []byte("{}")}).Err, "is being deleted")
 	s.remove("stuck", DeleteOptions{Force: true})
 	require.Equal(t, 1, s.Running())
 	s.restart()
@@ -238,19 +238,19 @@ func TestMigrate_RestartsNothing(t *testing.T) {
 	s.await("a", tally{Ready: 2})
 	require.Len(t, s.f.Processes(), 2)
 	require.JSONEq(t, `{"keys": ["0", "added"]}`, string(s.get("a").Spec))
-	require.ErrorContains(t, s.do(core.Request{Verb: core.Apply, Name: "a", Spec: []byte("{}"), Version: new(0)}).Err, "has version 0")
+	require.ErrorContains(t, s.do(controllercore.Request{Verb: controllercore.Apply, Name: "a", Spec: []byte("{}"), Version: new(0)}).Err, "has version 0")
 }
 
 func TestRequests_RepeatsAndLimits(t *testing.T) {
 	s := simulate(t, 1, scriptKind())
-	first := core.Request{Verb: core.Apply, Name: "a", Spec: []byte("{}"), ID: "first", Generation: new(int64(0))}
+	first := controllercore.Request{Verb: controllercore.Apply, Name: "a", Spec: []byte("{}"), ID: "first", Generation: new(int64(0))}
 	require.Nil(t, s.do(first).Err)
 	s.apply("a", script{Protect: 1})
 	s.restart()
 	require.JSONEq(t, `{"protect": 1}`, string(s.do(first).Object.Spec))
 	refused := 0
 	for _, name := range keys(30) {
-		s.in.Do(core.Request{Verb: core.Apply, Name: name, Spec: []byte("{}")}, func(r core.Reply) {
+		s.in.Do(controllercore.Request{Verb: controllercore.Apply, Name: name, Spec: []byte("{}")}, func(r controllercore.Reply) {
 			if r.Err != nil && strings.Contains(r.Err.Message, "the kind would have 21 objects") {
 				refused++
 			}
@@ -258,7 +258,7 @@ func TestRequests_RepeatsAndLimits(t *testing.T) {
 	}
 	s.Run(10 * time.Second)
 	require.Equal(t, 11, refused)
-	late := core.Request{Verb: core.Apply, Name: "late", Spec: []byte("{}"), ID: "late"}
+	late := controllercore.Request{Verb: controllercore.Apply, Name: "late", Spec: []byte("{}"), ID: "late"}
 	require.NotNil(t, s.do(late).Err)
 	s.remove("a", DeleteOptions{})
 	require.NotNil(t, s.do(late).Err, "its caller may have seen the refusal")

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/internal/api/kindapi"
-	masterclient "github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -35,7 +35,7 @@ const maxMissedAttempts = 10
 // attempts whose output cannot be read. The error is ErrNotFound if there is no such object or,
 // without Follow, no such key.
 func (c *Controller[Spec, Status]) Log(ctx context.Context, masters logSource, name, key, from string,
-	opts masterclient.OutputOptions, write func(data []byte, position string) error) error {
+	opts client.OutputOptions, write func(data []byte, position string) error) error {
 	r := &logReader{client: &c.client, copyLog: masters.Log, name: name, key: key, opts: opts, write: write}
 	return r.run(ctx, from)
 }
@@ -43,7 +43,7 @@ func (c *Controller[Spec, Status]) Log(ctx context.Context, masters logSource, n
 // A logSource is a client of package master/client. Naming that type in a method would make every
 // importer compile the client's generic types.
 type logSource = interface {
-	Log(context.Context, offer.LogRef, io.Writer, masterclient.OutputOptions) error
+	Log(context.Context, offer.LogRef, io.Writer, client.OutputOptions) error
 }
 
 // A logState is what the leader knows of a key's log. The zero value is a key without a record.
@@ -57,10 +57,10 @@ type logState struct {
 
 // A logReader is one call of Log.
 type logReader struct {
-	client    *client
-	copyLog   func(context.Context, offer.LogRef, io.Writer, masterclient.OutputOptions) error
+	client    *leaderClient
+	copyLog   func(context.Context, offer.LogRef, io.Writer, client.OutputOptions) error
 	name, key string
-	opts      masterclient.OutputOptions
+	opts      client.OutputOptions
 	write     func(data []byte, position string) error
 
 	first    offer.TaskID
@@ -73,8 +73,8 @@ func (r *logReader) run(ctx context.Context, from string) error {
 	switch {
 	case err != nil:
 		return err
-	case !core.ValidKey(r.key):
-		return invalid("Log: key %.100q: is not valid (allowed: %s)", r.key, core.AllowedKeys)
+	case !controllercore.ValidKey(r.key):
+		return invalid("Log: key %.100q: is not valid (allowed: %s)", r.key, controllercore.AllowedKeys)
 	case r.opts.Tail != 0 || r.opts.Ended != nil:
 		return invalid("Log: OutputOptions.Tail or Ended is set (allowed: neither; resume by a position)")
 	}
@@ -218,7 +218,7 @@ func (r *logReader) await(ctx context.Context, holds func(logState) bool) (s log
 }
 
 func (r *logReader) lookUp(ctx context.Context) (logState, error) {
-	reply, err := r.client.call(ctx, core.Request{Verb: core.Get, Name: r.name, Key: r.key})
+	reply, err := r.client.call(ctx, controllercore.Request{Verb: controllercore.Get, Name: r.name, Key: r.key})
 	if errors.Is(err, ErrNotFound) && r.first != "" { // its deletion ends the log
 		return logState{}, nil
 	}

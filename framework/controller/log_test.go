@@ -14,10 +14,10 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/api/kindapi"
-	masterclient "github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -39,7 +39,7 @@ func TestLog_FollowsAKeyAcrossAttempts(t *testing.T) {
 	var positions []string
 	read := func(key, from string, follow bool) (string, error) {
 		var out strings.Builder
-		err := c.Log(l.ctx, masters, "a", key, from, masterclient.OutputOptions{Follow: follow}, func(data []byte, position string) error {
+		err := c.Log(l.ctx, masters, "a", key, from, client.OutputOptions{Follow: follow}, func(data []byte, position string) error {
 			out.Write(data)
 			positions = append(positions, position)
 			return nil
@@ -91,9 +91,9 @@ func (s *scriptedLog) edit(change func()) {
 	time.Sleep(time.Minute)
 }
 
-func (s *scriptedLog) send(q core.Request, replies chan<- core.Reply) (forget func()) {
-	var reply core.Reply
-	if q.Verb == core.Changes {
+func (s *scriptedLog) send(q controllercore.Request, replies chan<- controllercore.Reply) (forget func()) {
+	var reply controllercore.Reply
+	if q.Verb == controllercore.Changes {
 		time.Sleep(time.Second)
 		reply.Events = []kindapi.Event{{Type: kindapi.Changed, Object: &kindapi.Object{Name: "a"}}}
 	}
@@ -104,7 +104,7 @@ func (s *scriptedLog) send(q core.Request, replies chan<- core.Reply) (forget fu
 	return func() {}
 }
 
-func (s *scriptedLog) copyLog(_ context.Context, ref offer.LogRef, w io.Writer, opts masterclient.OutputOptions) error {
+func (s *scriptedLog) copyLog(_ context.Context, ref offer.LogRef, w io.Writer, opts client.OutputOptions) error {
 	for sent, ended := 0, !opts.Follow; ; {
 		s.mu.Lock()
 		text, silent := s.output[ref.Task], s.silent[ref.Task]
@@ -132,8 +132,8 @@ func TestLog_LeavesASilentSlaveAndReturnsToIt(t *testing.T) {
 		s := &scriptedLog{row: kindapi.Task{Key: "main", ID: first, State: "TASK_RUNNING", Slave: "s-1"},
 			output: map[offer.TaskID]string{first: "one ", second: "two "}, silent: map[offer.TaskID]bool{}}
 		var out strings.Builder
-		r := &logReader{client: &client{instance: s}, copyLog: s.copyLog, name: "a", key: "main",
-			opts: masterclient.OutputOptions{Follow: true, Warn: func(error) { out.WriteString("(lost) ") }},
+		r := &logReader{client: &leaderClient{instance: s}, copyLog: s.copyLog, name: "a", key: "main",
+			opts: client.OutputOptions{Follow: true, Warn: func(error) { out.WriteString("(lost) ") }},
 			write: func(data []byte, _ string) error {
 				out.Write(data)
 				return nil

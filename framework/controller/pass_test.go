@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 )
@@ -32,14 +32,14 @@ func TestPass_InvalidEdits(t *testing.T) {
 		"1 to 256 members":      func(p *Pass) { p.StartGroup("k", "", launcher.Group{}) },
 		"(allowed: after Stop)": func(p *Pass) { p.Wipe("runs") },
 		"Protect -1":            func(p *Pass) { p.Protect(-1) },
-		"too many edits":        func(p *Pass) { _ = follow(&scripted{Spec: script{Keys: keys(core.MaxEdits)}}, p) },
+		"too many edits":        func(p *Pass) { _ = follow(&scripted{Spec: script{Keys: keys(controllercore.MaxEdits)}}, p) },
 	} {
 		kind := Kind[script, tally]{Reconcile: func(_ *scripted, p *Pass) error {
 			edit(p)
 			p.Stop("runs")
 			return nil
 		}}
-		r := kind.pass(core.Input{Record: core.Record{Spec: []byte("{}"), Status: []byte("{}")}, Tasks: []core.Task{{Key: "runs"}}})
+		r := kind.pass(controllercore.Input{Record: controllercore.Record{Spec: []byte("{}"), Status: []byte("{}")}, Tasks: []controllercore.Task{{Key: "runs"}}})
 		require.Contains(t, r.Err, want)
 		require.Empty(t, r.Stops, want)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
 )
@@ -71,9 +71,9 @@ type TaskSummary struct {
 	Why string
 }
 
-func (c *client) tasks(ctx context.Context, name string) (tasks []TaskSummary, _ error) {
+func (c *leaderClient) tasks(ctx context.Context, name string) (tasks []TaskSummary, _ error) {
 	for from := new(int64); from != nil; {
-		reply, err := c.call(ctx, core.Request{Verb: core.Get, Name: name, TasksFrom: from})
+		reply, err := c.call(ctx, controllercore.Request{Verb: controllercore.Get, Name: name, TasksFrom: from})
 		if err != nil {
 			return nil, err
 		}

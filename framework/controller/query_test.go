@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -33,7 +33,7 @@ func TestTasks_ListsAll(t *testing.T) {
 	_, err = c.Apply(l.ctx, "a", script{Keys: keys})
 	require.NoError(t, err)
 	testenv.Eventually(t, "all have a record", func() bool {
-		reply, _ := c.request(l.ctx, core.Request{Verb: core.Get, Name: "a"})
+		reply, _ := c.request(l.ctx, controllercore.Request{Verb: controllercore.Get, Name: "a"})
 		return reply.Object.TaskCount == len(keys)
 	})
 
@@ -48,22 +48,22 @@ func TestTasks_ListsAll(t *testing.T) {
 }
 
 // A scriptedLeader answers each request with its next reply.
-type scriptedLeader []core.Reply
+type scriptedLeader []controllercore.Reply
 
-func (l *scriptedLeader) send(_ core.Request, replies chan<- core.Reply) (forget func()) {
+func (l *scriptedLeader) send(_ controllercore.Request, replies chan<- controllercore.Reply) (forget func()) {
 	replies <- (*l)[0]
 	*l = (*l)[1:]
 	return func() {}
 }
 
-func pageOf(count int, tasks ...kindapi.Task) (reply core.Reply) {
+func pageOf(count int, tasks ...kindapi.Task) (reply controllercore.Reply) {
 	reply.Object = kindapi.Object{TaskCount: count, Tasks: tasks}
 	return reply
 }
 
 // A leader that knows no pages answers with the whole object's count, and the first tasks.
 func TestTasks_RefusesAPart(t *testing.T) {
-	c := client{instance: &scriptedLeader{pageOf(1, kindapi.Task{}), pageOf(2, kindapi.Task{})}, started: true}
+	c := leaderClient{instance: &scriptedLeader{pageOf(1, kindapi.Task{}), pageOf(2, kindapi.Task{})}, started: true}
 	tasks, err := c.tasks(t.Context(), "a")
 	require.NoError(t, err)
 	require.Len(t, tasks, 1)
@@ -75,7 +75,7 @@ func TestTasks_RefusesAPart(t *testing.T) {
 func TestTasks_ListsARestartedKeyOnce(t *testing.T) {
 	first := pageOf(2, kindapi.Task{Key: "a", ID: "old"}, kindapi.Task{Key: "b"})
 	first.NextTasks = new(int64(3))
-	c := client{instance: &scriptedLeader{first, pageOf(1, kindapi.Task{Key: "a", ID: "new"})}, started: true}
+	c := leaderClient{instance: &scriptedLeader{first, pageOf(1, kindapi.Task{Key: "a", ID: "new"})}, started: true}
 
 	tasks, err := c.tasks(t.Context(), "a")
 	require.NoError(t, err)

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -13,19 +13,19 @@ import (
 // Instances have the same principal, so the leader relies on their checks of callers.
 type relayed struct {
 	ID    string
-	Reply core.Reply
+	Reply controllercore.Reply
 }
 
 // A forwarded is a standby's request. From is nil in reads.
 type forwarded struct {
-	core.Request
+	controllercore.Request
 	From *announcement `json:",omitempty"`
 }
 
 // send has the leader's reply put into replies, until forget is called. Either may be lost.
-func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func()) {
+func (in *instance) send(q controllercore.Request, replies chan<- controllercore.Reply) (forget func()) {
 	in.waiting.Store(q.ID, replies)
-	local := in.screenAndDo(q, func(reply core.Reply) { offerReply(replies, reply) })
+	local := in.screenAndDo(q, func(reply controllercore.Reply) { offerReply(replies, reply) })
 	if s := in.session.Load(); !local && s != nil {
 		m := forwarded{Request: q}
 		if q.Verb.Writes() { // a leader with an older build then yields instead of refusing a new field
@@ -33,7 +33,7 @@ func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func
 		}
 		text, err := json.Marshal(m)
 		if err != nil || len(text) > framework.MaxInstanceMessage {
-			offerReply(replies, core.Reply{Err: offer.Refuse(offer.ReasonTooLarge, "controller: the request is too large")})
+			offerReply(replies, controllercore.Reply{Err: offer.Refuse(offer.ReasonTooLarge, "controller: the request is too large")})
 		} else {
 			_ = s.MessageInstance(framework.LeadingInstance, text) // the caller repeats it
 		}
@@ -41,7 +41,7 @@ func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func
 	return func() { in.waiting.Delete(q.ID) }
 }
 
-func offerReply(replies chan<- core.Reply, reply core.Reply) {
+func offerReply(replies chan<- controllercore.Reply, reply controllercore.Reply) {
 	select {
 	case replies <- reply:
 	default: // it has the reply to an earlier copy of the request
@@ -66,7 +66,7 @@ func (in *instance) InstanceMessage(_ context.Context, s *framework.Session, fro
 		if q.Verb == announce {
 			return
 		}
-		in.screenAndDo(q.Request, func(reply core.Reply) {
+		in.screenAndDo(q.Request, func(reply controllercore.Reply) {
 			text, _ := json.Marshal(relayed{q.ID, reply}) // its parts have been stored as JSON
 			if len(text) > framework.MaxInstanceMessage {
 				reply.Object.Tasks = nil
@@ -76,7 +76,7 @@ func (in *instance) InstanceMessage(_ context.Context, s *framework.Session, fro
 		})
 	case from == framework.LeadingInstance && json.Unmarshal(data, &m) == nil:
 		if replies, waits := in.waiting.Load(m.ID); waits {
-			offerReply(replies.(chan<- core.Reply), m.Reply)
+			offerReply(replies.(chan<- controllercore.Reply), m.Reply)
 		}
 	default:
 		in.log.Warn("dropping a message of another instance that does not decode")

@@ -9,17 +9,17 @@ import (
 
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
-	world "github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 type inspected struct {
 	testing.TB
-	world *world.World
+	world *sim.World
 }
 
-func (i *inspected) Inspect(w *world.World) { i.world = w }
+func (i *inspected) Inspect(w *sim.World) { i.world = w }
 
 func TestReplace_KeepsATaskWhoseSuccessorCannotRun(t *testing.T) {
 	stopOutdated := func(p *Pass, key, revision string) {
@@ -51,9 +51,9 @@ func playReplacement(t *testing.T, replace func(p *Pass, key, revision string, t
 		return nil
 	}}
 	seen := &inspected{TB: t}
-	s := &sim{t: t, kind: kind, Cluster: frameworktest.New(seen, frameworktest.Config{Slaves: 1, Resources: resource.Must("cpus:0.1;mem:1"),
+	s := &simCluster{t: t, kind: kind, Cluster: frameworktest.New(seen, frameworktest.Config{Slaves: 1, Resources: resource.Must("cpus:0.1;mem:1"),
 		Runs: func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return 1000 * time.Hour, offer.Exit{} }})}
-	seen.world.AddSlave(world.Machine{Resources: resource.Must("cpus:4;mem:4096;disk:100"), Support: offer.Support{Lacks: offer.AbilityHostname}})
+	seen.world.AddSlave(sim.Machine{Resources: resource.Must("cpus:4;mem:4096;disk:100"), Support: offer.Support{Lacks: offer.AbilityHostname}})
 	s.restart()
 	s.apply("a", script{Volume: true})
 	s.Until(time.Minute, func() bool { return s.Running() == 1 })

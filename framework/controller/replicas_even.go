@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/internal/slavefield"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
@@ -32,7 +32,7 @@ const (
 // A mover evens out one set, during one pass.
 type mover struct {
 	*replicaSet
-	core.Move
+	controllercore.Move
 	groups spread // only its field is used
 }
 
@@ -57,7 +57,7 @@ func (s *replicaSet) evenOut() {
 	}
 
 	if s.pass.result.Moves == nil {
-		s.pass.result.Moves = map[string]core.Move{}
+		s.pass.result.Moves = map[string]controllercore.Move{}
 	}
 	s.pass.result.Moves[s.name] = m.Move
 }
@@ -126,12 +126,12 @@ func (m *mover) beginMove() {
 	}
 	targets := m.emptierGroups()
 	if len(targets) == 0 {
-		m.Move = core.Move{}
+		m.Move = controllercore.Move{}
 		return
 	}
 
 	if digest := Revision(targets); digest != m.Targets { // a new slave need not wait for the pause
-		m.Move = core.Move{Targets: digest}
+		m.Move = controllercore.Move{Targets: digest}
 	}
 	now := m.pass.Now()
 	if wait := m.NotBefore.Sub(now); wait > 0 && wait <= maxMovePause { // longer if the clock was set back
@@ -244,10 +244,10 @@ func (m *mover) continueMove(i int) {
 	case spare.up() && crowded >= 0 && m.mayEdit():
 		m.stop(m.current[crowded])
 		m.current[crowded] = spare
-		m.Move = core.Move{}
+		m.Move = controllercore.Move{}
 	case spare.Ready:
 		m.pass.result.Replacing = true
-		m.wakeAt(core.Settled, spare.Up)
+		m.wakeAt(controllercore.Settled, spare.Up)
 	case spare.At.Slave == "":
 		m.wakeAt(placeAllowance, spare.Waiting)
 	default:

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 )
 
 // setEdits records what the sets of replicas have done in a pass. No status depends on these edits, so
@@ -35,10 +35,10 @@ func (p *Pass) fitStarts() bool {
 
 // onlySetStops returns the part of a pass that stops copies. If the whole pass were refused at a limit,
 // an update could never give its surge back.
-func (p *Pass) onlySetStops() core.Result {
+func (p *Pass) onlySetStops() controllercore.Result {
 	r := p.result
 	r.Starts = nil
 	r.Wipes = nil
 	r.Stops = p.sets.stops
-	return r.Part(core.MaxEdits)
+	return r.Part(controllercore.MaxEdits)
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
@@ -31,11 +31,11 @@ func endless(command string) launcher.Task {
 
 // passOver returns a pass that sees n copies of the revision "old", which have been ready for an hour.
 func passOver(n int) *Pass {
-	in := core.Input{Now: time.Unix(1e9, 0)}
+	in := controllercore.Input{Now: time.Unix(1e9, 0)}
 	in.Updated = in.Now
 	for i := range n {
-		in.Tasks = append(in.Tasks, core.Task{Key: strconv.Itoa(i + 1), Revision: "old", Ready: true, At: launcher.Placed{Slave: "s"}})
-		in.Histories = append(in.Histories, core.History{Template: &core.Template{Task: new(endless("old"))}, Age: time.Hour, Up: time.Hour})
+		in.Tasks = append(in.Tasks, controllercore.Task{Key: strconv.Itoa(i + 1), Revision: "old", Ready: true, At: launcher.Placed{Slave: "s"}})
+		in.Histories = append(in.Histories, controllercore.History{Template: &controllercore.Template{Task: new(endless("old"))}, Age: time.Hour, Up: time.Hour})
 	}
 	return newPass(in)
 }
@@ -56,7 +56,7 @@ func TestReplicas_Refusals(t *testing.T) {
 	declare := func(r Replicas) func(*Pass) {
 		return func(p *Pass) { p.Replicas("", r) }
 	}
-	beside := func(other core.Template) func(*Pass) {
+	beside := func(other controllercore.Template) func(*Pass) {
 		return func(p *Pass) {
 			p.in.Histories[0].Template = &other
 			p.Replicas("", Replicas{})
@@ -79,9 +79,9 @@ func TestReplicas_Refusals(t *testing.T) {
 		{"has Volumes", declare(Replicas{Task: resident})},
 		{"with SpreadBy", declare(Replicas{Task: picky, SpreadBy: "zone"})},
 		{"Ports", declare(Replicas{Task: invalid, Count: 1, MaxUnavailable: 1, MaxSurge: -1})}, // before the old copy is stopped
-		{`key "1" has a task that is not endless`, beside(core.Template{Task: &launcher.Task{}})},
-		{`key "1" has a task`, beside(core.Template{Task: &resident})},
-		{`key "1" has a task`, beside(core.Template{Group: &launcher.Group{}})},
+		{`key "1" has a task that is not endless`, beside(controllercore.Template{Task: &launcher.Task{}})},
+		{`key "1" has a task`, beside(controllercore.Template{Task: &resident})},
+		{`key "1" has a task`, beside(controllercore.Template{Group: &launcher.Group{}})},
 		{"name is not valid", func(p *Pass) { p.Replicas("-", Replicas{}) }},
 		{"declared this set before", func(p *Pass) { p.Replicas("a", Replicas{}); p.Replicas("a", Replicas{}) }},
 		{"has called Protect", func(p *Pass) { p.Protect(1); p.Replicas("", Replicas{}) }},
@@ -100,8 +100,8 @@ func TestReplicas_Refusals(t *testing.T) {
 
 func TestReplicas_StallIsListedBesideOwnProblems(t *testing.T) {
 	p := passOver(1)
-	p.in.Tasks = append(p.in.Tasks, core.Task{Key: "2", Revision: "new", Why: "TASK_FAILED"})
-	p.in.Histories = append(p.in.Histories, core.History{Age: defaultTrial + stalledAfter})
+	p.in.Tasks = append(p.in.Tasks, controllercore.Task{Key: "2", Revision: "new", Why: "TASK_FAILED"})
+	p.in.Histories = append(p.in.Histories, controllercore.History{Age: defaultTrial + stalledAfter})
 	p = newPass(p.in)
 	for range maxProblems + 1 {
 		p.Problem(offer.Problem{Code: "own", Message: strings.Repeat("x", 1<<20)})
@@ -118,8 +118,8 @@ func TestReplicas_StallIsListedBesideOwnProblems(t *testing.T) {
 func TestReplicas_OutageIsListedWithoutAMinimum(t *testing.T) {
 	problemsAfter := func(down time.Duration) []offer.Problem {
 		p := passOver(1)
-		p.in.Tasks[0] = core.Task{Key: "1", Revision: "old"}
-		p.in.Histories[0] = core.History{Down: down, Waiting: down}
+		p.in.Tasks[0] = controllercore.Task{Key: "1", Revision: "old"}
+		p.in.Histories[0] = controllercore.History{Down: down, Waiting: down}
 		p.Replicas("", Replicas{Task: endless("old"), Revision: "old", Count: 1, MaxUnavailable: 1})
 		return p.result.Problems
 	}
@@ -203,7 +203,7 @@ func benchmarkUpdate(b *testing.B, copies int) {
 		longestGap = max(longestGap, time.Since(lastStep))
 		lastStep = time.Now()
 	}
-	timePass := func(in core.Input, run func(core.Input) core.Result) core.Result {
+	timePass := func(in controllercore.Input, run func(controllercore.Input) controllercore.Result) controllercore.Result {
 		began := time.Now()
 		r := run(in)
 		took := time.Since(began)
@@ -220,13 +220,13 @@ func benchmarkUpdate(b *testing.B, copies int) {
 	kept := store.InCluster()
 	in := seam.Of(c).Instance(kept, seam.Hooks{Pass: timePass, Stepped: endGap})
 	store.Bind(kept, cluster.Start(in.Framework(framework.Config{}), in).Session())
-	cluster.Until(time.Minute, func() bool { return in.View(func(*core.Core) {}) })
+	cluster.Until(time.Minute, func() bool { return in.View(func(*controllercore.Core) {}) })
 
 	for _, spec := range []string{`"v1"`, `"v2"`} {
 		passes, inPasses, longestPass, longestGap = 0, 0, 0, 0
 		lastStep = time.Now()
 		rollout = Rollout{}
-		in.Do(core.Request{Verb: core.Apply, Name: "a", Spec: json.RawMessage(spec)}, func(r core.Reply) { require.Nil(b, r.Err) })
+		in.Do(controllercore.Request{Verb: controllercore.Apply, Name: "a", Spec: json.RawMessage(spec)}, func(r controllercore.Reply) { require.Nil(b, r.Err) })
 		cluster.Until(time.Hour, func() bool {
 			endGap()
 			return rollout.Done

@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer/hold"
@@ -45,7 +45,7 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	scale("old")
 	var snapshot bytes.Buffer
 	require.NoError(t, l.Node(0).Master().Save(l.ctx, &snapshot))
-	reply, err := l.of[0].client.call(l.ctx, core.Request{Verb: core.Get, Name: "a"})
+	reply, err := l.of[0].client.call(l.ctx, controllercore.Request{Verb: controllercore.Get, Name: "a"})
 	require.NoError(t, err)
 	require.NoError(t, l.of[0].client.instance.(*instance).session.Load().Kill(reply.Object.Tasks[0].ID, ""))
 	shows("GET v1/objects/a", secondAttempt)

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
 // screenAndDo is Do for requests that may come from the REST API.
-func (in *instance) screenAndDo(q core.Request, done func(core.Reply)) bool {
+func (in *instance) screenAndDo(q controllercore.Request, done func(controllercore.Reply)) bool {
 	l := in.leading()
 	if l != nil {
 		l.asHandler(func() { l.screenAndAsk(q, done) })
@@ -21,8 +21,8 @@ func (in *instance) screenAndDo(q core.Request, done func(core.Reply)) bool {
 }
 
 // screenAndAsk is ask, after a check of the rights of a new sender.
-func (l *leadership) screenAndAsk(q core.Request, done func(core.Reply)) {
-	var screening *core.Screening
+func (l *leadership) screenAndAsk(q controllercore.Request, done func(controllercore.Reply)) {
+	var screening *controllercore.Screening
 	l.loop.View(func() { screening = l.core.ScreeningFor(&q) })
 	if screening == nil || l.asking[q.ID] {
 		l.ask(q, done)
@@ -36,7 +36,7 @@ func (l *leadership) screenAndAsk(q core.Request, done func(core.Reply)) {
 			if refusal == nil {
 				l.ask(q, done)
 			} else {
-				done(core.Reply{Err: refusal})
+				done(controllercore.Reply{Err: refusal})
 			}
 		})
 	})
@@ -44,7 +44,7 @@ func (l *leadership) screenAndAsk(q core.Request, done func(core.Reply)) {
 
 // screenSender refuses an input whose sender would make the object's next Start fail. That is a
 // forecast: authorize still checks every task.
-func (in *instance) screenSender(ctx context.Context, q *core.Request, s *core.Screening) *offer.Refusal {
+func (in *instance) screenSender(ctx context.Context, q *controllercore.Request, s *controllercore.Screening) *offer.Refusal {
 	o := in.policyObject(q.Name)
 	var err error
 	if len(s.Samples) > 0 {
@@ -63,7 +63,7 @@ func (in *instance) screenSender(ctx context.Context, q *core.Request, s *core.S
 }
 
 // admitToOwnersRole checks a sender against the role that the policy ties the owner to, if any.
-func (in *instance) admitToOwnersRole(ctx context.Context, sender, owner core.Caller, o access.Object) error {
+func (in *instance) admitToOwnersRole(ctx context.Context, sender, owner controllercore.Caller, o access.Object) error {
 	_, terms, err := in.actAs(ctx, owner, o)
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
@@ -21,11 +21,11 @@ import (
 // A server is the part of a Controller that does not depend on the kind's types.
 type server struct {
 	cfg          Config
-	core         core.Config
+	core         controllercore.Config
 	shape        shape
 	lead         func(context.Context) error // nil without Kind.Lead
 	blockedAfter time.Duration
-	client       *client
+	client       *leaderClient
 }
 
 // A runner is a *server. The interface keeps the types behind it out of users' compilations.
@@ -33,11 +33,11 @@ type runner interface {
 	serve(context.Context, service.Env) error
 }
 
-func newServer(name string, kind *schema, cfg Config, c *client, lead func(context.Context) error) (runner, seam.Handle) {
+func newServer(name string, kind *schema, cfg Config, c *leaderClient, lead func(context.Context) error) (runner, seam.Handle) {
 	s := &server{cfg: cfg, shape: kind.shape(), lead: lead, blockedAfter: blockedAfter, client: c}
-	s.core = core.Config{Kind: name, Version: kind.version, Admit: kind.admit, AdmitInput: kind.admitInput, Pass: kind.pass, Build: s.build,
+	s.core = controllercore.Config{Kind: name, Version: kind.version, Admit: kind.admit, AdmitInput: kind.admitInput, Pass: kind.pass, Build: s.build,
 		SplitPasses: kind.splitPasses,
-		Limits:      core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
+		Limits:      controllercore.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
 	return s, seam.Hold(seam.Parts{Pass: kind.pass, Instance: func(st store.Store, hooks seam.Hooks) seam.Instance {
 		return s.newInstance(st, hooks)
 	}})
@@ -47,7 +47,7 @@ func (s *server) newInstance(st store.Store, hooks seam.Hooks) *instance {
 	return &instance{cfg: s.cfg, core: s.core, shape: s.shape, store: st, hooks: hooks}
 }
 
-// build implements core.Config.Build. The version alone must do if the program cannot be read.
+// build implements controllercore.Config.Build. The version alone must do if the program cannot be read.
 func (s *server) build() string {
 	program, _ := supervisor.Build()
 	return fmt.Sprint(program, "/", s.shape.Version)

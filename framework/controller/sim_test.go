@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
-	simulator "github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -110,15 +110,15 @@ func keys(n int) (all []string) {
 	return all
 }
 
-// A sim is a simulated cluster with one instance of a kind.
-type sim struct {
+// A simCluster is a simulated cluster with one instance of a kind.
+type simCluster struct {
 	*frameworktest.Cluster
 	t     *testing.T
 	kind  Kind[script, tally]
 	f     *frameworktest.Framework
 	in    seam.Instance
 	store *faultyStore
-	world *simulator.World
+	world *sim.World
 
 	maxObjects int // from the next restart; defaults to 20
 }
@@ -146,9 +146,9 @@ func writes(text string) func([]store.Change) bool {
 	}
 }
 
-func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *sim {
+func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *simCluster {
 	seen := &inspected{TB: t}
-	s := &sim{t: t, kind: kind, Cluster: frameworktest.New(seen, frameworktest.Config{Seed: seed, Keep: 3,
+	s := &simCluster{t: t, kind: kind, Cluster: frameworktest.New(seen, frameworktest.Config{Seed: seed, Keep: 3,
 		Runs: func(_ *rand.Rand, task *offer.Task) (time.Duration, offer.Exit) {
 			switch task.Command.Value {
 			case "true":
@@ -164,7 +164,7 @@ func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *sim {
 }
 
 // restart replaces the process with one that runs s.kind, and waits until it leads.
-func (s *sim) restart() {
+func (s *simCluster) restart() {
 	c, err := New(s.kind, Config{MaxObjects: cmp.Or(s.maxObjects, 20)})
 	require.NoError(s.t, err)
 	s.store = &faultyStore{Store: store.InCluster()}
@@ -175,35 +175,35 @@ func (s *sim) restart() {
 		s.f.Restart(s.in)
 	}
 	store.Bind(s.store.Store, s.f.Session())
-	s.Until(5*time.Minute, func() bool { return s.in.View(func(*core.Core) {}) })
+	s.Until(5*time.Minute, func() bool { return s.in.View(func(*controllercore.Core) {}) })
 }
 
-func (s *sim) do(q core.Request) core.Reply {
+func (s *simCluster) do(q controllercore.Request) controllercore.Reply {
 	s.t.Helper()
-	var reply *core.Reply
-	require.True(s.t, s.in.Do(q, func(r core.Reply) { reply = &r }))
+	var reply *controllercore.Reply
+	require.True(s.t, s.in.Do(q, func(r controllercore.Reply) { reply = &r }))
 	s.Until(5*time.Minute, func() bool { return reply != nil })
 	return *reply
 }
 
-func (s *sim) apply(name string, spec script) {
+func (s *simCluster) apply(name string, spec script) {
 	s.t.Helper()
 	text, _ := json.Marshal(spec)
-	require.Nil(s.t, s.do(core.Request{Verb: core.Apply, Name: name, Spec: text}).Err)
+	require.Nil(s.t, s.do(controllercore.Request{Verb: controllercore.Apply, Name: name, Spec: text}).Err)
 }
 
-func (s *sim) get(name string) (in core.Input) {
-	s.in.View(func(c *core.Core) { in, _ = c.Input(name) })
+func (s *simCluster) get(name string) (in controllercore.Input) {
+	s.in.View(func(c *controllercore.Core) { in, _ = c.Input(name) })
 	return in
 }
 
-func (s *sim) stats() (stats core.Stats) {
-	s.in.View(func(c *core.Core) { stats = c.Stats() })
+func (s *simCluster) stats() (stats controllercore.Stats) {
+	s.in.View(func(c *controllercore.Core) { stats = c.Stats() })
 	return stats
 }
 
 // await waits until an object has just these tasks, and returns them.
-func (s *sim) await(name string, want tally) []core.Task {
+func (s *simCluster) await(name string, want tally) []controllercore.Task {
 	s.t.Helper()
 	defer func() {
 		if s.t.Failed() {
@@ -218,14 +218,14 @@ func (s *sim) await(name string, want tally) []core.Task {
 	return s.get(name).Tasks
 }
 
-func (s *sim) remove(name string, options DeleteOptions) {
+func (s *simCluster) remove(name string, options DeleteOptions) {
 	s.t.Helper()
-	require.Nil(s.t, s.do(core.Request{Verb: core.Delete, Name: name, Wipe: options.Wipe, Force: options.Force}).Err)
+	require.Nil(s.t, s.do(controllercore.Request{Verb: controllercore.Delete, Name: name, Wipe: options.Wipe, Force: options.Force}).Err)
 	s.Until(20*time.Minute, func() bool { return s.get(name).Generation == 0 })
 }
 
 // entries returns the store without its padding.
-func (s *sim) entries() (all map[string]json.RawMessage) {
+func (s *simCluster) entries() (all map[string]json.RawMessage) {
 	s.store.List("", func(entries []store.Entry, _ error) {
 		all = map[string]json.RawMessage{}
 		for _, e := range entries {
@@ -238,7 +238,7 @@ func (s *sim) entries() (all map[string]json.RawMessage) {
 	return all
 }
 
-func (s *sim) put(key, value string) {
+func (s *simCluster) put(key, value string) {
 	done := false
 	s.store.Commit([]store.Change{{Key: key, Value: []byte(value)}}, func(_ uint64, err error) { done = err == nil })
 	s.Until(time.Minute, func() bool { return done })

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -41,9 +41,9 @@ type slowLeader struct {
 	busyUntil time.Time
 }
 
-func (l *slowLeader) send(_ core.Request, replies chan<- core.Reply) (forget func()) {
+func (l *slowLeader) send(_ controllercore.Request, replies chan<- controllercore.Reply) (forget func()) {
 	l.busyUntil = time.Now().Add(max(time.Until(l.busyUntil), 0) + l.each)
-	time.AfterFunc(time.Until(l.busyUntil), func() { offerReply(replies, core.Reply{}) })
+	time.AfterFunc(time.Until(l.busyUntil), func() { offerReply(replies, controllercore.Reply{}) })
 	return func() {}
 }
 
@@ -51,10 +51,10 @@ func TestClient_CopiesDoNotBuryASlowLeader(t *testing.T) {
 	const each = 2 * time.Second
 	for size, most := range map[int]time.Duration{250_000: each, 0: 25 * each} {
 		synctest.Test(t, func(t *testing.T) {
-			c := client{instance: &slowLeader{each: each}}
+			c := leaderClient{instance: &slowLeader{each: each}}
 			for range 13 {
 				began := time.Now()
-				_, err := c.call(t.Context(), core.Request{Spec: make([]byte, size)})
+				_, err := c.call(t.Context(), controllercore.Request{Spec: make([]byte, size)})
 				require.NoError(t, err)
 				require.LessOrEqual(t, time.Since(began), most)
 			}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/internal/memgrowth"
 	"github.com/meros-project/meros/framework/internal/warmcall"
@@ -25,7 +25,7 @@ func (in *instance) policyObject(name string) access.Object {
 }
 
 // shareOf returns a caller's caps, or nil if it has none.
-func (in *instance) shareOf(terms access.Terms) *core.Share {
+func (in *instance) shareOf(terms access.Terms) *controllercore.Share {
 	caps := terms.Cap()
 	if !terms.Capped() && caps.Principals == nil {
 		return nil
@@ -33,15 +33,15 @@ func (in *instance) shareOf(terms access.Terms) *core.Share {
 	objects, tasks := terms.Share(in.core.Limits.Objects, caps.Objects), terms.Share(in.core.Limits.Tasks, caps.Instances)
 	mib := terms.Share(store.MaxStore>>20, min(caps.StoreMiB, 2047))
 	_, names := terms.JointServiceNames()
-	return &core.Share{Own: core.Usage{Objects: objects.Own, Tasks: tasks.Own, Bytes: mib.Own << 20, ServiceNames: terms.ServiceNames()},
-		All: core.Usage{Objects: objects.All, Tasks: tasks.All, Bytes: mib.All << 20, ServiceNames: names}}
+	return &controllercore.Share{Own: controllercore.Usage{Objects: objects.Own, Tasks: tasks.Own, Bytes: mib.Own << 20, ServiceNames: terms.ServiceNames()},
+		All: controllercore.Usage{Objects: objects.All, Tasks: tasks.All, Bytes: mib.All << 20, ServiceNames: names}}
 }
 
 // authorize checks a pass's new tasks against the present policy, as if each caller launched them. It
 // may have to ask a master. The tasks get each default from the first caller who has one, but
 // their access from the object, so that a change of the policy closes no service by itself.
-func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Authorized {
-	verdict, o := core.Authorized{Token: e.Token, Name: e.Name, Starts: e.Starts}, in.policyObject(e.Name)
+func (in *instance) authorize(ctx context.Context, e controllercore.Authorize) controllercore.Authorized {
+	verdict, o := controllercore.Authorized{Token: e.Token, Name: e.Name, Starts: e.Starts}, in.policyObject(e.Name)
 	contexts, terms := make([]context.Context, len(e.Callers)), make([]access.Terms, len(e.Callers))
 	defaults := taskdefaults.Defaults{Access: e.Access}
 	for i, c := range e.Callers {
@@ -86,7 +86,7 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 }
 
 // actAs returns the context and the terms of a caller who may still write the object.
-func (in *instance) actAs(ctx context.Context, c core.Caller, o access.Object) (context.Context, access.Terms, error) {
+func (in *instance) actAs(ctx context.Context, c controllercore.Caller, o access.Object) (context.Context, access.Terms, error) {
 	ctx = in.cfg.Access.Context(ctx, access.Principal{Name: c.Name, Groups: c.Groups, User: c.User}, "", "pass of "+o.Name)
 	terms, err := access.TermsOf(ctx)
 	if err == nil && !access.Can(ctx, access.WriteObject, o) {
@@ -95,7 +95,7 @@ func (in *instance) actAs(ctx context.Context, c core.Caller, o access.Object) (
 	return ctx, terms, err
 }
 
-func (in *instance) admitSender(ctx context.Context, sender core.Caller, o access.Object, starts []core.Start) error {
+func (in *instance) admitSender(ctx context.Context, sender controllercore.Caller, o access.Object, starts []controllercore.Start) error {
 	ctx, terms, err := in.actAs(ctx, sender, o)
 	if err != nil {
 		return err

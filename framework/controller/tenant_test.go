@@ -12,7 +12,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -44,9 +44,9 @@ func TestTenant_DiskIODefault(t *testing.T) {
 	table, err := access.Compile(policy)
 	require.NoError(t, err)
 	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
-	start := core.Start{Key: "k", Template: core.Template{Task: new(launcher.Task)}}
+	start := controllercore.Start{Key: "k", Template: controllercore.Template{Task: new(launcher.Task)}}
 
-	verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: []core.Start{start}})
+	verdict := in.authorize(t.Context(), controllercore.Authorize{Name: "db", Callers: []controllercore.Caller{{Name: "a"}}, Starts: []controllercore.Start{start}})
 	require.Empty(t, verdict.Err)
 	require.Equal(t, 500, verdict.Starts[0].Task.Task.DiskIO.IOPS)
 }
@@ -60,8 +60,8 @@ func TestTenant_ServiceAccessIsTheObjects(t *testing.T) {
 	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
 	for _, stored := range []offer.ServiceAccess{offer.AccessDefault, offer.AccessTenant} {
 		task := &launcher.Task{Task: offer.Task{Discovery: &offer.Discovery{Name: "db", Ports: []offer.DiscoveryPort{{Number: FirstPort}}}}}
-		starts := []core.Start{{Key: "k", Template: core.Template{Task: task}}}
-		verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: starts, Access: stored})
+		starts := []controllercore.Start{{Key: "k", Template: controllercore.Template{Task: task}}}
+		verdict := in.authorize(t.Context(), controllercore.Authorize{Name: "db", Callers: []controllercore.Caller{{Name: "a"}}, Starts: starts, Access: stored})
 		require.Empty(t, verdict.Err)
 		require.Equal(t, stored, verdict.Starts[0].Task.Task.Discovery.Access)
 	}
@@ -76,21 +76,21 @@ func TestTenant_SharedVolumes(t *testing.T) {
 	require.NoError(t, err)
 	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
 	volumes := []offer.Volume{{Shared: "cache", ContainerPath: "c"}}
-	authorized := func(callers ...core.Caller) string {
+	authorized := func(callers ...controllercore.Caller) string {
 		task := &launcher.Task{Task: offer.Task{Command: &offer.Command{Value: "true"}, Volumes: volumes}}
-		start := core.Start{Key: "k", Revision: "r", Template: core.Template{Task: task}}
-		verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: callers, Starts: []core.Start{start}})
+		start := controllercore.Start{Key: "k", Revision: "r", Template: controllercore.Template{Task: task}}
+		verdict := in.authorize(t.Context(), controllercore.Authorize{Name: "db", Callers: callers, Starts: []controllercore.Start{start}})
 		require.Empty(t, verdict.Err)
 		require.Equal(t, "r", verdict.Starts[0].Revision)
 		return verdict.Starts[0].Task.Task.Volumes[0].Shared
 	}
 
-	own := authorized(core.Caller{Name: "alice"})
-	require.NotEqual(t, own, authorized(core.Caller{Name: "bob"}))
-	require.Equal(t, own, authorized(core.Caller{Name: "amy"}), "members share")
-	require.Equal(t, own, authorized(core.Caller{Name: "alice"}, core.Caller{Name: "root"}), "an operator's edit keeps the volume")
-	require.Equal(t, own, authorized(core.Caller{Name: "root"}, core.Caller{Name: "alice"}), "a tenant's edit does not reach the operator's")
-	require.Equal(t, "cache", authorized(core.Caller{Name: "root"}))
+	own := authorized(controllercore.Caller{Name: "alice"})
+	require.NotEqual(t, own, authorized(controllercore.Caller{Name: "bob"}))
+	require.Equal(t, own, authorized(controllercore.Caller{Name: "amy"}), "members share")
+	require.Equal(t, own, authorized(controllercore.Caller{Name: "alice"}, controllercore.Caller{Name: "root"}), "an operator's edit keeps the volume")
+	require.Equal(t, own, authorized(controllercore.Caller{Name: "root"}, controllercore.Caller{Name: "alice"}), "a tenant's edit does not reach the operator's")
+	require.Equal(t, "cache", authorized(controllercore.Caller{Name: "root"}))
 }
 
 func TestTenants(t *testing.T) {
@@ -191,9 +191,9 @@ func TestTenant_HostRoots(t *testing.T) {
 	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
 	in.core.Kind = "script"
 	task := &launcher.Task{Task: offer.Task{Command: &offer.Command{}, Volumes: []offer.Volume{{HostPath: "/srv/a/link"}}}}
-	start := core.Start{Key: "k", Template: core.Template{Task: task}}
+	start := controllercore.Start{Key: "k", Template: controllercore.Template{Task: task}}
 
-	verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: []core.Start{start}})
+	verdict := in.authorize(t.Context(), controllercore.Authorize{Name: "db", Callers: []controllercore.Caller{{Name: "a"}}, Starts: []controllercore.Start{start}})
 	require.Empty(t, verdict.Err)
 	require.Equal(t, "/srv/a", verdict.Starts[0].Task.Task.Volumes[0].HostRoot)
 }

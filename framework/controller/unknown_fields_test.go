@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 )
 
 type inner struct {
@@ -58,7 +58,7 @@ func TestKeepUnknown_KnowsATaggedEmbeddedStruct(t *testing.T) {
 
 func TestAdmit_LetsANewerCallerClearAField(t *testing.T) {
 	s := &schema{spec: reflect.TypeFor[inner](), status: reflect.TypeFor[int](), admitKnown: new(Kind[inner, int]).admit}
-	spec, _, err := s.admit(&core.Record{Spec: []byte(`{"x":1,"y":1}`), Status: []byte("0")}, []byte(`{"N":2.0,"y":1}`), true)
+	spec, _, err := s.admit(&controllercore.Record{Spec: []byte(`{"x":1,"y":1}`), Status: []byte("0")}, []byte(`{"N":2.0,"y":1}`), true)
 	require.NoError(t, err)
 	require.Equal(t, `{"n":2,"y":1}`, string(spec))
 }

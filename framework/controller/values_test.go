@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 )
 
 func TestKind_RefusesAStatusThatWouldBeLost(t *testing.T) {
@@ -17,7 +17,7 @@ func TestKind_RefusesAStatusThatWouldBeLost(t *testing.T) {
 	}}
 	spec, status, err := kind.admit(nil, json.RawMessage(`{}`))
 	require.NoError(t, err)
-	var in core.Input
+	var in controllercore.Input
 	in.Spec, in.Status = spec, status
 	require.Contains(t, kind.pass(in).Err, "controller.progress has no exported fields")
 }
@@ -31,7 +31,7 @@ func TestKind_KeepsLargeIntegers(t *testing.T) {
 	spec, status, err := kind.admit(nil, json.RawMessage(text))
 	require.NoError(t, err)
 	require.Equal(t, text, string(spec))
-	var in core.Input
+	var in controllercore.Input
 	in.Spec, in.Status = spec, status
 	require.Equal(t, text, string(kind.pass(in).Status))
 }

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/internal/base/goexit"
 )
 
@@ -26,7 +26,7 @@ const (
 	maxDumpBytes  = 64 << 20
 )
 
-const errStopping core.Stalled = "the leading instance is stopping"
+const errStopping controllercore.Stalled = "the leading instance is stopping"
 
 // A watchdog runs the kind's callbacks, one at a time, on a goroutine that it can leave behind.
 type watchdog struct {
@@ -45,7 +45,7 @@ type watchdog struct {
 
 // A blockState is what an instance knows of its last callback that has blocked.
 type blockState struct {
-	Last *core.Block `json:",omitempty"`
+	Last *controllercore.Block `json:",omitempty"`
 	// Blocked is true until that callback returns.
 	Blocked bool `json:",omitempty"`
 	since   time.Time
@@ -89,11 +89,11 @@ func (w *watchdog) status() blockState {
 	return w.state
 }
 
-// run calls f, unless an earlier call is blocked. After an error, which is a core.Stalled, the caller
+// run calls f, unless an earlier call is blocked. After an error, which is a controllercore.Stalled, the caller
 // must not read what f writes. Block is set if f itself has exceeded the limit. Handlers only.
-func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
+func (w *watchdog) run(object string, f func()) (block *controllercore.Block, err error) {
 	if w.status().Blocked {
-		return nil, core.Stalled("a callback of the kind has blocked the leading instance, and no standby has taken over " +
+		return nil, controllercore.Stalled("a callback of the kind has blocked the leading instance, and no standby has taken over " +
 			"(allowed meanwhile: reads and forced deletions)")
 	}
 	if w.ctx.Err() != nil { // slow callbacks must not add up
@@ -116,7 +116,7 @@ func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
 		}
 	}
 	block = w.abandon(object)
-	return block, core.Stalled(fmt.Sprintf("the kind's code has not returned after %v: %s", w.limit, block.Stack))
+	return block, controllercore.Stalled(fmt.Sprintf("the kind's code has not returned after %v: %s", w.limit, block.Stack))
 }
 
 // wasSlow reports whether the callbacks since its last call have together exceeded the limit of one.
@@ -130,8 +130,8 @@ func (w *watchdog) wasSlow() bool {
 	return slow
 }
 
-func (w *watchdog) abandon(object string) *core.Block {
-	block := &core.Block{Call: rand.Text(), Object: object, Stack: w.stack(), Count: 1}
+func (w *watchdog) abandon(object string) *controllercore.Block {
+	block := &controllercore.Block{Call: rand.Text(), Object: object, Stack: w.stack(), Count: 1}
 	w.log.Error("a callback of the kind is blocked; this instance calls none until it returns", "object", object, "stack", block.Stack)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -164,16 +164,16 @@ func (w *watchdog) stack() string {
 }
 
 // guard returns cfg with callbacks that run under the watchdog.
-func (w *watchdog) guard(cfg core.Config) core.Config {
+func (w *watchdog) guard(cfg controllercore.Config) controllercore.Config {
 	guarded := cfg
-	guarded.Pass = func(in core.Input) core.Result {
-		var r core.Result
+	guarded.Pass = func(in controllercore.Input) controllercore.Result {
+		var r controllercore.Result
 		if block, stalled := w.run(in.Name, func() { r = cfg.Pass(in) }); stalled != nil {
-			return core.Result{Stalled: true, Block: block}
+			return controllercore.Result{Stalled: true, Block: block}
 		}
 		return r
 	}
-	guarded.Admit = func(old *core.Record, text json.RawMessage, edit bool) (json.RawMessage, json.RawMessage, error) {
+	guarded.Admit = func(old *controllercore.Record, text json.RawMessage, edit bool) (json.RawMessage, json.RawMessage, error) {
 		var spec, status json.RawMessage
 		var err error
 		if _, stalled := w.run("", func() { spec, status, err = cfg.Admit(old, text, edit) }); stalled != nil {
@@ -181,7 +181,7 @@ func (w *watchdog) guard(cfg core.Config) core.Config {
 		}
 		return spec, status, err
 	}
-	guarded.AdmitInput = func(verb core.Verb, name string, text json.RawMessage) (json.RawMessage, error) {
+	guarded.AdmitInput = func(verb controllercore.Verb, name string, text json.RawMessage) (json.RawMessage, error) {
 		var payload json.RawMessage
 		var err error
 		if _, stalled := w.run("", func() { payload, err = cfg.AdmitInput(verb, name, text) }); stalled != nil {

@@ -27,7 +27,7 @@ func TestDurable_ColdInputsUnderFaults(t *testing.T) {
 		inputOf := func(id string) string { return strings.Repeat(id+",", 200) }
 		var tasks []launcher.Task
 		for i := range jobs {
-			task := job(fmt.Sprint("job-", i), "2s")
+			task := timedJob(fmt.Sprint("job-", i), "2s")
 			task.Task.Data = []byte(inputOf(task.Task.Name))
 			task.Limit = &launcher.Limit{Key: "k", Running: 2}
 			tasks = append(tasks, task)

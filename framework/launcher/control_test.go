@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -22,7 +22,7 @@ import (
 func TestControl_GangThroughTakeovers(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
-	g := launcher.Group{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{job("head", "1m"), job("worker", "100h")}}
+	g := launcher.Group{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{timedJob("head", "1m"), timedJob("worker", "100h")}}
 	g.Tasks[0].Task.Labels = []resource.Label{{Key: "k", Value: "v"}}
 	require.NoError(t, x.call(0, launcher.Request{Groups: []launcher.Group{g}}).err)
 	x.Run(10 * time.Second)
@@ -41,7 +41,7 @@ var writeControlFixture = flag.String("write-control-fixture", "", "write the re
 
 func TestControl_StoredFormat(t *testing.T) {
 	t.Parallel()
-	array, rescue, files := job("array", "1s"), job("rescue", "1s"), job("files", "1s")
+	array, rescue, files := timedJob("array", "1s"), timedJob("rescue", "1s"), timedJob("files", "1s")
 	array.Array, array.Held = &launcher.Array{Indices: "2,5"}, true
 	rescue.AfterAny, rescue.AfterFailure = []string{"array"}, []string{"files"}
 	files.Held, files.Process = true, &launcher.Process{Directory: "/shared", Stdout: "%j.out"}
@@ -50,13 +50,13 @@ func TestControl_StoredFormat(t *testing.T) {
 		st := store.InCluster()
 		x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
 		require.NoError(t, x.submit(0, array, rescue, files))
-		x.admin(0, queue.Admin{Op: queue.Update, ID: "array", Update: &jobs.Update{Priority: new(4), Timeout: new(jobs.Duration(time.Hour))}})
+		x.admin(0, queue.Admin{Op: queue.Update, ID: "array", Update: &job.Update{Priority: new(4), Timeout: new(job.Duration(time.Hour))}})
 		writeRecords(x, st, *writeControlFixture)
 	}
 	x := openRecords(t, "testdata/store-v5.json")
 	require.NoError(t, x.submit(0, array, rescue, files), "the same content")
 	member := x.inspect(0, "array_5")
-	require.Equal(t, []any{jobs.ReasonHeld, 4, jobs.Duration(time.Hour)}, []any{member.Reason, member.Priority, member.Timeout})
+	require.Equal(t, []any{job.ReasonHeld, 4, job.Duration(time.Hour)}, []any{member.Reason, member.Priority, member.Timeout})
 	require.Equal(t, "/shared", x.inspect(0, "files").Directory)
 	x.admin(0, queue.Admin{Op: queue.Release, ID: "array"})
 	require.NoError(t, x.call(0, launcher.Request{Cancel: "files"}).err)
@@ -70,12 +70,12 @@ var writeGangFixture = flag.String("write-gang-fixture", "", "write the records 
 func TestControl_StoredGang(t *testing.T) {
 	t.Parallel()
 	spec := offer.Variable{Name: "MEROS_SLURM_SPEC", Value: `{"Tasks":[2,1],"CPUs":[2,1],"Output":"%j.out","Umask":18,"Masters":["127.0.0.1:5050"]}`}
-	head := job("head", "1m")
+	head := timedJob("head", "1m")
 	head.Task.Command.Environment = append(head.Task.Command.Environment, spec)
 	head.Task.Labels = []resource.Label{{Key: "slurm.size", Value: "2 3 3 64"}, {Key: "slurm.user", Value: "ada"}}
 	request := launcher.Request{Groups: []launcher.Group{
-		{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{head, job("worker", "100h")}},
-		{ID: "next", AfterAny: []string{"g"}, Held: true, Tasks: []launcher.Task{job("n1", "1s"), job("n2", "1s")}}}}
+		{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{head, timedJob("worker", "100h")}},
+		{ID: "next", AfterAny: []string{"g"}, Held: true, Tasks: []launcher.Task{timedJob("n1", "1s"), timedJob("n2", "1s")}}}}
 	if *writeGangFixture != "" {
 		st := store.InCluster()
 		x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
@@ -89,7 +89,7 @@ func TestControl_StoredGang(t *testing.T) {
 	x := openRecords(t, "testdata/store-v5-gang.json")
 	require.NoError(t, x.call(0, request).err, "the same content")
 	g := x.inspect(0, "g")
-	require.Equal(t, []any{jobs.ReasonHeld, "2 3 3 64", "ada"}, []any{g.Reason, g.Labels["slurm.size"], g.Labels["slurm.user"]})
+	require.Equal(t, []any{job.ReasonHeld, "2 3 3 64", "ada"}, []any{g.Reason, g.Labels["slurm.size"], g.Labels["slurm.user"]})
 	require.True(t, x.inspect(0, "next").Held)
 	x.admin(0, queue.Admin{Op: queue.Release, ID: "next"})
 	x.admin(0, queue.Admin{Op: queue.Release, ID: "g"})

@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/sim"
@@ -117,8 +117,8 @@ func (m *mutation) play(t *testing.T, define definer) *breach {
 	return m.broken
 }
 
-func (m *mutation) openOriginals() []jobs.Job {
-	return slices.DeleteFunc(m.openJobs(), func(j jobs.Job) bool { return j.Parent != "" || m.byMutant[j.ID] })
+func (m *mutation) openOriginals() []job.Job {
+	return slices.DeleteFunc(m.openJobs(), func(j job.Job) bool { return j.Parent != "" || m.byMutant[j.ID] })
 }
 
 func (m *mutation) act(verb string) {
@@ -127,7 +127,7 @@ func (m *mutation) act(verb string) {
 	case "signal":
 		for _, call := range m.calls {
 			for _, line := range m.original.Lines {
-				m.request(queue.Admin{Op: queue.Send, ID: call, Signal: &jobs.Signal{Name: line.ID, Payload: []byte("true")}})
+				m.request(queue.Admin{Op: queue.Send, ID: call, Signal: &job.Signal{Name: line.ID, Payload: []byte("true")}})
 			}
 		}
 	default:
@@ -183,7 +183,7 @@ func (m *mutation) checkAttempt(id string, r *envelope.Report, isMutant bool) {
 
 	unreached := slices.DeleteFunc(history, func(entry string) bool { return m.reached[entry] })
 	if (ends || stores) && len(unreached) > 0 {
-		m.report(passesHistory, jobs.Job{ID: id, State: jobs.Running, Why: fmt.Sprint(unreached)})
+		m.report(passesHistory, job.Job{ID: id, State: job.Running, Why: fmt.Sprint(unreached)})
 	}
 }
 
@@ -192,14 +192,14 @@ func (m *mutation) watch(d time.Duration) {
 	for end := m.Now().Add(d); m.Now().Before(end); {
 		m.Run(2 * time.Second)
 		m.checkQueues()
-		for _, j := range m.list(jobs.Filter{TopLevel: true}) {
+		for _, j := range m.list(job.Filter{TopLevel: true}) {
 			decided := slices.ContainsFunc([]error{workflows.ErrDeclined, workflows.ErrGivenUp, task.ErrNoSignal},
 				func(err error) bool { return strings.Contains(j.Error, err.Error()) })
 			afterSuspension := j.Error == "" // and not after the loss of a slave
 			switch {
-			case j.State.Ended() && j.State != jobs.Succeeded && !decided:
+			case j.State.Ended() && j.State != job.Succeeded && !decided:
 				m.report(undoneInVain, j)
-			case j.Reason == jobs.ReasonBackoff && afterSuspension:
+			case j.Reason == job.ReasonBackoff && afterSuspension:
 				m.report(awaitsTimer, j)
 			}
 		}

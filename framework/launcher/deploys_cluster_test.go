@@ -19,7 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/message"
@@ -200,7 +200,7 @@ func (d *deployment) make(m move) {
 	case "retry-all":
 		d.admin(0, queue.Admin{Op: queue.RetryAll})
 		if d.plant == retriesRunKeptSteps {
-			for _, j := range d.list(jobs.Filter{States: []jobs.State{jobs.Failed}}) {
+			for _, j := range d.list(job.Filter{States: []job.State{job.Failed}}) {
 				d.request(queue.Admin{Op: queue.Retry, ID: j.ID, AllSteps: j.Parent != ""})
 			}
 		}
@@ -230,7 +230,7 @@ func (d *deployment) signalAll() {
 	for _, s := range d.original.Statements {
 		for _, call := range d.calls {
 			for round := 0; s.Kind == workflows.Signal && round <= d.lastRound; round++ {
-				signal := &jobs.Signal{Name: s.ID, ID: fmt.Sprint(s.ID, "-", round), Payload: []byte("true")}
+				signal := &job.Signal{Name: s.ID, ID: fmt.Sprint(s.ID, "-", round), Payload: []byte("true")}
 				d.request(queue.Admin{Op: queue.Send, ID: call, Signal: signal})
 			}
 		}
@@ -265,12 +265,12 @@ func (d *deployment) scaleUp(b *sim.Build) {
 	}
 }
 
-func (d *deployment) list(f jobs.Filter) []jobs.Job {
-	return d.admin(0, queue.Admin{Op: queue.List, Query: jobs.Query{Filter: f, Limit: jobs.MaxLimit}}).Jobs
+func (d *deployment) list(f job.Filter) []job.Job {
+	return d.admin(0, queue.Admin{Op: queue.List, Query: job.Query{Filter: f, Limit: job.MaxLimit}}).Jobs
 }
 
-func (d *deployment) openJobs() []jobs.Job {
-	return d.list(jobs.Filter{States: slices.DeleteFunc(jobs.States(), jobs.State.Ended)})
+func (d *deployment) openJobs() []job.Job {
+	return d.list(job.Filter{States: slices.DeleteFunc(job.States(), job.State.Ended)})
 }
 
 // awaitRest gives every call that can end the time for that.

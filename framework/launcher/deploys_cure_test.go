@@ -13,7 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/advice"
 	"github.com/meros-project/meros/internal/testutil/workflows"
@@ -111,9 +111,9 @@ func (c *cure) disturb() {
 }
 
 func (c *cure) allHaveMetTheDefect() bool {
-	all := c.list(jobs.Filter{})
+	all := c.list(job.Filter{})
 	for _, call := range c.calls {
-		hasMet := func(j jobs.Job) bool { return j.ID == call+":"+c.step || j.ID == call && j.Reason == jobs.ReasonParked }
+		hasMet := func(j job.Job) bool { return j.ID == call+":"+c.step || j.ID == call && j.Reason == job.ReasonParked }
 		if !slices.ContainsFunc(all, hasMet) {
 			return false
 		}
@@ -132,8 +132,8 @@ func (c *cure) checkBystanders() {
 		c.Run(workflows.SlowTime)
 	}
 
-	hasFailed := func(a jobs.Attempt) bool { return a.State == offer.Failed.String() }
-	for _, j := range c.list(jobs.Filter{Names: []string{workflows.Bystander}}) {
+	hasFailed := func(a job.Attempt) bool { return a.State == offer.Failed.String() }
+	for _, j := range c.list(job.Filter{Names: []string{workflows.Bystander}}) {
 		if slices.ContainsFunc(c.inspect(0, j.ID).History, hasFailed) {
 			c.report(cutsOffHealthy, j)
 		}
@@ -142,7 +142,7 @@ func (c *cure) checkBystanders() {
 
 // checkNothingIsRepeated holds as long as no slave has been lost.
 func (c *cure) checkNothingIsRepeated() {
-	for _, j := range c.list(jobs.Filter{}) {
+	for _, j := range c.list(job.Filter{}) {
 		if c.applied[j.ID] > 1 {
 			c.report(repeatsFinished, j)
 		}
@@ -156,13 +156,13 @@ func (c *cure) followAdvice() {
 			if args[1] != "retry" {
 				continue
 			}
-			op, named := queue.Admin{Op: queue.Retry, ID: args[2]}, []jobs.Job{{ID: args[2]}}
+			op, named := queue.Admin{Op: queue.Retry, ID: args[2]}, []job.Job{{ID: args[2]}}
 			if args[2] == "--state" {
 				require.Equal(c.t, "--name", args[4])
-				filter := jobs.Filter{TopLevel: true, States: []jobs.State{jobs.State(args[3])}, Names: args[5:6]}
-				op, named = queue.Admin{Op: queue.RetryAll, Query: jobs.Query{Filter: filter}}, c.list(filter)
+				filter := job.Filter{TopLevel: true, States: []job.State{job.State(args[3])}, Names: args[5:6]}
+				op, named = queue.Admin{Op: queue.RetryAll, Query: job.Query{Filter: filter}}, c.list(filter)
 			}
-			if slices.ContainsFunc(named, func(j jobs.Job) bool { return c.commanded[callOf(j.ID)] }) {
+			if slices.ContainsFunc(named, func(j job.Job) bool { return c.commanded[callOf(j.ID)] }) {
 				continue
 			}
 			for _, j := range named {
@@ -183,7 +183,7 @@ func (c *cure) checkCured() {
 	mayNeedCommand := slices.Contains([]workflows.Defect{workflows.WrongInput, workflows.MissingField, workflows.LargeResult}, c.defect)
 	for _, call := range c.calls {
 		j := c.inspect(0, call)
-		if j.State != jobs.Succeeded || !c.ledger[call+":"+c.step] {
+		if j.State != job.Succeeded || !c.ledger[call+":"+c.step] {
 			c.report(staysUncured, j)
 			continue
 		}

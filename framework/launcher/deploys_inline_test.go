@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
@@ -72,10 +72,10 @@ func (c *comparison) environment(ledger workflows.Ledger, now func() time.Time) 
 	return workflows.Environment{Apply: apply, Nap: 5 * time.Second, Define: task.Workflow[int, workflows.Result], Deadline: 2 * time.Minute}
 }
 
-func (c *comparison) signals() (all []jobs.Signal) {
+func (c *comparison) signals() (all []job.Signal) {
 	for _, s := range c.code.Statements {
 		if s.Kind == workflows.Signal {
-			all = append(all, jobs.Signal{Name: s.ID, Payload: []byte("true")})
+			all = append(all, job.Signal{Name: s.ID, Payload: []byte("true")})
 		}
 	}
 	return all
@@ -93,7 +93,7 @@ func (c *comparison) onCluster(t *testing.T, seed uint64) fate {
 }
 
 func (c *comparison) inline(t *testing.T) fate {
-	run := &task.Inline{Now: time.Unix(1e9, 0), Signals: map[string][]jobs.Signal{comparedCall: c.signals()}}
+	run := &task.Inline{Now: time.Unix(1e9, 0), Signals: map[string][]job.Signal{comparedCall: c.signals()}}
 	defer run.Close()
 	ledger := workflows.Ledger{}
 	program := workflows.Compile(c.code, c.environment(ledger, func() time.Time { return run.Now }))

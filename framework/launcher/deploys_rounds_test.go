@@ -11,7 +11,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/testutil/workflows"
@@ -111,7 +111,7 @@ func TestDeploys_RetryCuresAStepThatFitsNoSlave(t *testing.T) {
 	d.startCall(broken)
 
 	d.rollOut(d.buildOf("bbbbbbbbbbbb", asking("cpus:1;mem:64"), step))
-	require.Equal(t, jobs.ReasonInfeasible, d.list(jobs.Filter{Parent: "a"})[0].Reason)
+	require.Equal(t, job.ReasonInfeasible, d.list(job.Filter{Parent: "a"})[0].Reason)
 	d.request(queue.Admin{Op: queue.Retry, ID: "a"})
 	require.NoError(t, d.wait(0, "a").Err())
 	d.checkQueues()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
@@ -16,7 +16,7 @@ import (
 // A breach is a broken rule of the test of deploys.
 type breach struct{ rule, detail string }
 
-func (d *deployment) report(rule string, j jobs.Job) {
+func (d *deployment) report(rule string, j job.Job) {
 	if d.broken == nil {
 		d.broken = &breach{rule, fmt.Sprintf("%s is %s after %d attempts: %s %s", j.ID, j.State, j.Attempts, j.Why, j.Error)}
 	}
@@ -39,7 +39,7 @@ func (d *deployment) noteDivergence(call string, remaining []workflows.Statement
 // checkSafety holds at any time.
 func (d *deployment) checkSafety() {
 	d.checkQueues()
-	for _, j := range d.list(jobs.Filter{TopLevel: true}) {
+	for _, j := range d.list(job.Filter{TopLevel: true}) {
 		// These two edits are bugs even with a single build, where they are ordinary errors.
 		panics, misreads := d.diverged[j.ID] == workflows.Panic, d.diverged[j.ID] == workflows.ChangeResult
 		mayFail := panics || misreads || strings.Contains(j.Error, errOutage.Error())
@@ -51,10 +51,10 @@ func (d *deployment) checkSafety() {
 			d.report("a clean-up of a finished round has run", j)
 		case slices.ContainsFunc(append(earlier, present), doubled) && !misreads:
 			d.report("a step and its fallback have both taken effect", j)
-		case !j.State.Ended() || j.State == jobs.Failed && mayFail:
+		case !j.State.Ended() || j.State == job.Failed && mayFail:
 		case undone(present):
 			d.report("a clean-up has run although no step had failed", j)
-		case j.State != jobs.Succeeded:
+		case j.State != job.Succeeded:
 			d.report("a call has failed although no step had", j)
 		}
 	}
@@ -74,7 +74,7 @@ func (d *deployment) checkNothingIsHidden() {
 		}
 	}
 	for _, j := range open {
-		isParent := slices.ContainsFunc(open, func(child jobs.Job) bool { return child.Parent == j.ID })
+		isParent := slices.ContainsFunc(open, func(child job.Job) bool { return child.Parent == j.ID })
 		if !isParent && !strings.Contains(problems.String(), j.Name) {
 			d.report("a call stands still, and no problem names it", j)
 		}
@@ -83,8 +83,8 @@ func (d *deployment) checkNothingIsHidden() {
 
 // checkNothingIsParked holds soon after a rollback.
 func (d *deployment) checkNothingIsParked() {
-	for _, j := range d.list(jobs.Filter{TopLevel: true, States: []jobs.State{jobs.BackingOff}}) {
-		if j.Reason == jobs.ReasonParked && d.diverged[j.ID] == "" {
+	for _, j := range d.list(job.Filter{TopLevel: true, States: []job.State{job.BackingOff}}) {
+		if j.Reason == job.ReasonParked && d.diverged[j.ID] == "" {
 			d.report("a call is still parked after the rollback", j)
 		}
 	}
@@ -98,7 +98,7 @@ func (d *deployment) checkEnds(retried bool) {
 		case d.diverged[call] != "":
 		case !j.State.Ended():
 			d.report("a call has not ended after the rollback", j)
-		case j.State == jobs.Succeeded:
+		case j.State == job.Succeeded:
 			var result workflows.Result
 			require.NoError(d.t, json.Unmarshal(j.Result, &result))
 			if err := d.ledger.CheckResult(d.original, roundPrefix(call, d.lastRound), result); err != nil {

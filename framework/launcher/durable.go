@@ -34,7 +34,7 @@ type durable struct {
 	calls   map[uint64]*call
 	numbers uint64
 	session *framework.Session
-	leader  *leader // nil unless the session was subscribed
+	leader  *leadership // nil unless the session was subscribed
 	uplink  uplink
 	replies []*call // whose callbacks run when the lock is released
 }
@@ -281,7 +281,7 @@ func (d *durable) subscribed(s *framework.Session) {
 	d.attach(s)
 	d.l.attach(s)
 	if d.leader == nil {
-		d.leader = &leader{durable: d, peers: map[framework.Instance]*peer{}}
+		d.leader = &leadership{durable: d, peers: map[framework.Instance]*peer{}}
 		d.leader.load(s)
 	} else if d.leader.serving() {
 		d.leader.dropPeers(func(*peer) bool { return true }) // their numbers were those of the last connection

@@ -21,8 +21,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// job is a task whose command says how long it runs, and after a space that it fails.
-func job(id, command string, after ...string) launcher.Task {
+// timedJob is a task whose command says how long it runs, and after a space that it fails.
+func timedJob(id, command string, after ...string) launcher.Task {
 	return launcher.Task{After: after,
 		Task: offer.Task{ID: offer.TaskID(id), Name: id, Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Value: command}}}
 }
@@ -137,7 +137,7 @@ func TestDurableTakeoverRunsNothingTwice(t *testing.T) {
 	var answers []*answer
 	for i := range 24 {
 		id := fmt.Sprint("job-", i)
-		answers = append(answers, x.send(1, launcher.Request{Tasks: []launcher.Task{job(id, fmt.Sprint(1000+200*i, "ms"))}, Wait: id}))
+		answers = append(answers, x.send(1, launcher.Request{Tasks: []launcher.Task{timedJob(id, fmt.Sprint(1000+200*i, "ms"))}, Wait: id}))
 	}
 	x.Until(time.Minute, func() bool { return x.Running() == 16 })
 	x.f[0].Kill()
@@ -154,7 +154,7 @@ func TestDurableTakeoverRunsNothingTwice(t *testing.T) {
 func TestDurableOutlastsALongOutage(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{})
-	require.NoError(t, x.submit(0, job("a", "1m"), job("b", "1s", "a")))
+	require.NoError(t, x.submit(0, timedJob("a", "1m"), timedJob("b", "1s", "a")))
 	x.Until(time.Minute, func() bool { return x.Running() == 1 })
 	x.f[0].Kill()
 	x.Run(10 * time.Minute)
@@ -169,39 +169,39 @@ func TestDurableRequests(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newFleet(t, 2, launcher.Config{Core: core.Config{MaxTasks: 4}}, frameworktest.Config{})
-			require.NoError(t, x.submit(i, job("a", "5s")))
-			require.NoError(t, x.submit(i, job("a", "5s")))
-			require.ErrorIs(t, x.submit(i, job("new", "1s"), job("a", "6s")), launcher.ErrIDReused)
+			require.NoError(t, x.submit(i, timedJob("a", "5s")))
+			require.NoError(t, x.submit(i, timedJob("a", "5s")))
+			require.ErrorIs(t, x.submit(i, timedJob("new", "1s"), timedJob("a", "6s")), launcher.ErrIDReused)
 			require.ErrorIs(t, x.call(i, launcher.Request{Lookup: "new"}).err, launcher.ErrUnknownTask, "all or none")
 			require.False(t, x.call(i, launcher.Request{Lookup: "a"}).Done)
 			require.ErrorContains(t, x.call(i, launcher.Request{Forget: "a"}).err, "has not ended")
 			require.NoError(t, x.wait(i, "a").Err())
-			require.NoError(t, x.submit(i, job("a", "5s")))
-			require.ErrorIs(t, x.submit(i, job("a", "6s")), launcher.ErrIDReused)
+			require.NoError(t, x.submit(i, timedJob("a", "5s")))
+			require.ErrorIs(t, x.submit(i, timedJob("a", "6s")), launcher.ErrIDReused)
 
-			err := x.submit(i, job("p", "1s", "q"), job("q", "1s", "r"), job("r", "1s", "q"))
+			err := x.submit(i, timedJob("p", "1s", "q"), timedJob("q", "1s", "r"), timedJob("r", "1s", "q"))
 			require.ErrorIs(t, err, launcher.ErrCycle)
 			require.ErrorContains(t, err, "q -> r -> q")
-			require.ErrorIs(t, x.submit(i, job("self", "1s", "self")), launcher.ErrCycle)
-			require.ErrorIs(t, x.submit(i, job("orphan", "1s", "nobody")), launcher.ErrUnknownTask)
-			require.ErrorContains(t, x.submit(i, job("text", "\xff")), "Task.Task.Command.Value")
-			require.ErrorContains(t, x.submit(i, job("twice", "1s"), job("twice", "1s")), "must not repeat")
+			require.ErrorIs(t, x.submit(i, timedJob("self", "1s", "self")), launcher.ErrCycle)
+			require.ErrorIs(t, x.submit(i, timedJob("orphan", "1s", "nobody")), launcher.ErrUnknownTask)
+			require.ErrorContains(t, x.submit(i, timedJob("text", "\xff")), "Task.Task.Command.Value")
+			require.ErrorContains(t, x.submit(i, timedJob("twice", "1s"), timedJob("twice", "1s")), "must not repeat")
 			require.Error(t, x.call(i, launcher.Request{}).err)
 
-			require.NoError(t, x.submit(i, job("long", "1h"), job("next", "1s", "long"), job("last", "1s", "next"), job("other", "1s", "long")))
-			require.ErrorIs(t, x.submit(i, job("fifth", "1s")), &offer.Refusal{Reason: offer.ReasonLimitReached})
+			require.NoError(t, x.submit(i, timedJob("long", "1h"), timedJob("next", "1s", "long"), timedJob("last", "1s", "next"), timedJob("other", "1s", "long")))
+			require.ErrorIs(t, x.submit(i, timedJob("fifth", "1s")), &offer.Refusal{Reason: offer.ReasonLimitReached})
 			require.NoError(t, x.call(i, launcher.Request{Cancel: "other"}).err)
 			require.Equal(t, offer.Killed, x.wait(i, "other").State)
 			x.Until(time.Minute, func() bool { return x.Running() == 1 })
 			require.NoError(t, x.call(i, launcher.Request{Cancel: "long"}).err)
 			require.Equal(t, offer.Killed, x.wait(i, "long").State)
 			require.ErrorContains(t, x.wait(i, "last").Err(), `TASK_DROPPED: not started because of a dependency: task "long" ended as TASK_KILLED`)
-			require.NoError(t, x.submit(i, job("late", "1s", "long")))
+			require.NoError(t, x.submit(i, timedJob("late", "1s", "long")))
 			require.Equal(t, offer.Dropped, x.wait(i, "late").State)
 			require.Len(t, x.runs("a"), 1)
 
 			require.NoError(t, x.call(i, launcher.Request{Forget: "a"}).err)
-			require.NoError(t, x.submit(i, job("a", "6s")))
+			require.NoError(t, x.submit(i, timedJob("a", "6s")))
 			require.NoError(t, x.wait(i, "a").Err())
 			require.Len(t, x.runs("a"), 2)
 		})
@@ -212,11 +212,11 @@ func TestDurableRequests(t *testing.T) {
 func TestDurableRestoresHistory(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{})
-	flaky := job("flaky", "10s fails")
+	flaky := timedJob("flaky", "10s fails")
 	flaky.Retry = &launcher.Retry{Failures: 3}
-	require.NoError(t, x.call(0, launcher.Request{Tasks: []launcher.Task{flaky, job("doomed", "1h")}, Groups: []launcher.Group{
-		{ID: "good", Tasks: []launcher.Task{job("quick", "1s"), job("slow", "1m")}},
-		{ID: "bad", Tasks: []launcher.Task{job("victim", "1h"), job("culprit", "1m fails")}},
+	require.NoError(t, x.call(0, launcher.Request{Tasks: []launcher.Task{flaky, timedJob("doomed", "1h")}, Groups: []launcher.Group{
+		{ID: "good", Tasks: []launcher.Task{timedJob("quick", "1s"), timedJob("slow", "1m")}},
+		{ID: "bad", Tasks: []launcher.Task{timedJob("victim", "1h"), timedJob("culprit", "1m fails")}},
 	}}).err)
 	x.Until(time.Minute, func() bool { return len(x.runs("flaky")) == 3 })
 	x.Part(10*time.Second, "s1", "s2", "s3", "s4")
@@ -242,7 +242,7 @@ func TestDurableExpiry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newFleet(t, 1, cfg, frameworktest.Config{})
-			require.NoError(t, x.submit(0, job("a", "1m"), job("b", "1m", "a"), job("c", "1m", "b"), job("d", "10m", "a", "c")))
+			require.NoError(t, x.submit(0, timedJob("a", "1m"), timedJob("b", "1m", "a"), timedJob("c", "1m", "b"), timedJob("d", "10m", "a", "c")))
 			x.wait(0, "c")
 			x.Run(time.Minute)
 			x.restart(0)
@@ -257,7 +257,7 @@ func TestDurableExpiry(t *testing.T) {
 func TestDurableDoesNotRepeatAnExpiredRequest(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{KeepFor: time.Second}, frameworktest.Config{})
-	a := x.send(1, launcher.Request{Tasks: []launcher.Task{job("once", "5s")}, Wait: "once"})
+	a := x.send(1, launcher.Request{Tasks: []launcher.Task{timedJob("once", "5s")}, Wait: "once"})
 	x.Until(time.Minute, func() bool { return x.Running() == 1 })
 	x.Part(2*time.Minute, x.f[1].Node())
 	require.ErrorIs(t, x.await(a).err, launcher.ErrOutcomeUnknown)
@@ -289,8 +289,8 @@ func TestDurableUnderFaults(t *testing.T) {
 			}
 			for round := range 12 {
 				id := func(s string) string { return fmt.Sprint(s, round) }
-				r := launcher.Request{Wait: id("c"), Tasks: []launcher.Task{job(id("c"), "1s", id("g")), job(id("a"), "3s")},
-					Groups: []launcher.Group{{ID: id("g"), After: []string{id("a")}, Tasks: []launcher.Task{job(id("m"), "1s"), job(id("n"), "6s")}}}}
+				r := launcher.Request{Wait: id("c"), Tasks: []launcher.Task{timedJob(id("c"), "1s", id("g")), timedJob(id("a"), "3s")},
+					Groups: []launcher.Group{{ID: id("g"), After: []string{id("a")}, Tasks: []launcher.Task{timedJob(id("m"), "1s"), timedJob(id("n"), "6s")}}}}
 				requests = append(requests, r)
 				for i := range x.l {
 					answers[i] = append(answers[i], x.send(i, r))
@@ -346,7 +346,7 @@ func TestAdoptAfterTheFinalStatus(t *testing.T) {
 		}}
 		l, err := launcher.New(cfg)
 		require.NoError(t, err)
-		require.NoError(t, l.Submit(job("a", "5s")))
+		require.NoError(t, l.Submit(timedJob("a", "5s")))
 		f := c.Start(framework.Config{Name: "own", StandBy: true}, l)
 		c.Until(time.Minute, func() bool { return c.Running() == 1 })
 		f.Kill()
@@ -359,7 +359,7 @@ func TestAdoptAfterTheFinalStatus(t *testing.T) {
 		require.NoError(t, err)
 		f.Restart(l)
 		c.Run(5 * time.Second)
-		require.NoError(t, l.Adopt(job("a", "5s"), at, offer.Running))
+		require.NoError(t, l.Adopt(timedJob("a", "5s"), at, offer.Running))
 		loaded(nil)
 		c.Run(time.Second)
 		require.Equal(t, []offer.State{offer.Finished}, ended)
@@ -372,8 +372,8 @@ func TestDurableCallsNeedAStore(t *testing.T) {
 	t.Parallel()
 	l, err := launcher.New(launcher.Config{})
 	require.NoError(t, err)
-	require.ErrorIs(t, l.Enqueue(t.Context(), job("a", "1s")), launcher.ErrNoStore)
-	require.ErrorIs(t, l.Submit(job("b", "1s", "a")), launcher.ErrNoStore)
+	require.ErrorIs(t, l.Enqueue(t.Context(), timedJob("a", "1s")), launcher.ErrNoStore)
+	require.ErrorIs(t, l.Submit(timedJob("b", "1s", "a")), launcher.ErrNoStore)
 }
 
 // A stuckStore refuses every commit that writes, while full is set.
@@ -398,16 +398,16 @@ func TestDurableResultWaitsForRoom(t *testing.T) {
 	st := &stuckStore{Store: store.InCluster()}
 	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
 	store.Bind(st.Store, x.f[0].Session())
-	require.NoError(t, x.submit(0, job("old", "1s"), job("a", "1m")))
+	require.NoError(t, x.submit(0, timedJob("old", "1s"), timedJob("a", "1m")))
 	x.wait(0, "old")
 	st.full = true
 	a := x.send(0, launcher.Request{Wait: "a"})
 	x.Run(2 * time.Minute)
 	require.Zero(t, a.count)
-	require.ErrorIs(t, x.submit(0, job("b", "1s")), store.ErrFull)
+	require.ErrorIs(t, x.submit(0, timedJob("b", "1s")), store.ErrFull)
 	require.NoError(t, x.call(0, launcher.Request{Forget: "old"}).err)
 	st.full = false
 	require.NoError(t, x.await(a).Err())
-	require.NoError(t, x.submit(0, job("b", "1s")))
+	require.NoError(t, x.submit(0, timedJob("b", "1s")))
 	require.Len(t, x.runs("a"), 1)
 }

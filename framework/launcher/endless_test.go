@@ -15,7 +15,7 @@ import (
 func TestDurable_EndlessJobIsWaitedForLikeAnyOther(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{})
-	web := job("web", "25m")
+	web := timedJob("web", "25m")
 	web.Task.Endless = true
 	require.NoError(t, x.submit(0, web))
 	x.Run(20 * time.Minute)

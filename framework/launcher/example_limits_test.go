@@ -5,7 +5,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 // What a launcher accepts, and what it does by default.
@@ -19,9 +19,9 @@ func Example_limits() {
 	fmt.Println("highest Priority:", core.MaxPriority)
 	fmt.Println("members of an Array:", core.MaxArray)
 	fmt.Println("preemptions until Borrow waits for firm room:", core.MaxEvictions)
-	fmt.Println("bytes of a signal's payload:", jobs.MaxSignalPayload)
-	fmt.Println("signals of a job, and their bytes:", jobs.MaxSignals, jobs.MaxSignalBytes)
-	fmt.Println("jobs on a page, by default and at most:", jobs.DefaultLimit, jobs.MaxLimit)
+	fmt.Println("bytes of a signal's payload:", job.MaxSignalPayload)
+	fmt.Println("signals of a job, and their bytes:", job.MaxSignals, job.MaxSignalBytes)
+	fmt.Println("jobs on a page, by default and at most:", job.DefaultLimit, job.MaxLimit)
 	fmt.Println("default Retry.First, Factor and Max:", core.DefaultRetryFirst, core.DefaultRetryFactor, core.DefaultRetryMax)
 	fmt.Println("longest default of Unreachable.Replace:", core.DefaultReplace)
 	fmt.Println("default KeepFor and KeepAtLeast:", launcher.DefaultKeepFor, launcher.DefaultKeepAtLeast)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -74,7 +74,7 @@ func ExampleLauncher_Call_gang() {
 // A backup runs every night, unless the previous one still runs.
 func ExampleLauncher_SetPeriodic() {
 	backup := launcher.Task{Task: offer.Task{Resources: resource.Must("cpus:1;mem:256"), Command: offer.NewCommand("backup")}}
-	nightly := jobs.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Overlap: jobs.OverlapSkip, Task: backup}
+	nightly := job.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Overlap: job.OverlapSkip, Task: backup}
 	if err := workQueue.SetPeriodic(context.Background(), nightly); err != nil {
 		log.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func ExampleLauncher_SetPeriodic() {
 
 // After an outage, the failed jobs of the last day run again.
 func ExampleLauncher_RetryAll() {
-	failed := jobs.Filter{States: []jobs.State{jobs.Failed}, Since: time.Now().Add(-24 * time.Hour)}
+	failed := job.Filter{States: []job.State{job.Failed}, Since: time.Now().Add(-24 * time.Hour)}
 	retried, err := workQueue.RetryAll(context.Background(), failed)
 	if err != nil {
 		log.Fatal(err)

@@ -9,7 +9,7 @@ import (
 )
 
 // reportFailures lists failures whose errors perhaps nobody reads.
-func (ld *leader) reportFailures(e queue.Failures) {
+func (ld *leadership) reportFailures(e queue.Failures) {
 	flag := launcherFlag(ld.l.name())
 	var list []offer.Problem
 	for _, f := range e.Cleanups {

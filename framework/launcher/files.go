@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	leadership "github.com/meros-project/meros/framework/internal/leader"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
@@ -78,7 +78,7 @@ func (l *Launcher) renewFiles(ctx context.Context) {
 	listed := make(chan []store.Entry, 1)
 	st := l.cfg.Store
 	if s := l.Session(); s != nil {
-		st = leadership.Guard(s, st)
+		st = leader.Guard(s, st)
 	}
 	st.List(queue.Prefix, func(entries []store.Entry, _ error) { listed <- entries }) // none while it stands by
 	select {

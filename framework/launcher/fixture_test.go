@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -22,31 +22,31 @@ var writeFixture = flag.String("write-fixture", "", "write the records of TestSt
 
 // storedRequest leaves one record of each kind after 30 s.
 func storedRequest() launcher.Request {
-	running, resting, huge := job("running", "1m"), job("resting", "1s fails"), job("waiting", "1s")
+	running, resting, huge := timedJob("running", "1m"), timedJob("resting", "1s fails"), timedJob("waiting", "1s")
 	running.Task.Data, running.Priority = []byte{0, 255}, 7
 	running.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Unique}}
 	resting.Retry = &launcher.Retry{Failures: 1, First: time.Minute}
 	huge.Constraints = []launcher.Constraint{{Field: "rack", Op: launcher.Is, Value: "none"}}
 	return launcher.Request{
-		Tasks: []launcher.Task{job("finished", "1s"), job("failed", "1s fails"), job("dropped", "1s", "failed"), running, resting, huge,
-			job("blocked", "1s", "running", "finished")},
-		Groups: []launcher.Group{{ID: "ended-group", Tasks: []launcher.Task{job("e1", "1s"), job("e2", "1s")}},
-			{ID: "running-group", Tasks: []launcher.Task{job("r1", "1s"), job("r2", "1m")}}},
+		Tasks: []launcher.Task{timedJob("finished", "1s"), timedJob("failed", "1s fails"), timedJob("dropped", "1s", "failed"), running, resting, huge,
+			timedJob("blocked", "1s", "running", "finished")},
+		Groups: []launcher.Group{{ID: "ended-group", Tasks: []launcher.Task{timedJob("e1", "1s"), timedJob("e2", "1s")}},
+			{ID: "running-group", Tasks: []launcher.Task{timedJob("r1", "1s"), timedJob("r2", "1m")}}},
 	}
 }
 
 // storedLater leaves what the binary format has added: options, a template that is shared, an array,
 // the starts of a key, a pause and a periodic job.
 func storedLater(x *fleet) {
-	array, late, first, second := job("array", "20s"), job("late", "1s"), job("first", "1s"), job("second", "1s")
+	array, late, first, second := timedJob("array", "20s"), timedJob("late", "1s"), timedJob("first", "1s"), timedJob("second", "1s")
 	array.Array = &launcher.Array{First: 1, Last: 5, Step: 2, Parallel: 1}
 	late.Start, late.Headers = time.Date(2030, 1, 1, 0, 10, 0, 0, time.UTC), map[string]string{"trace": "7"}
 	late.Task.Labels = []resource.Label{{Key: "team", Value: "video"}}
 	first.Limit = &launcher.Limit{Key: "k", Starts: 1, Per: 5 * time.Minute}
 	second.Limit = first.Limit
 	x.admin(0, queue.Admin{Op: queue.Pause, ID: "paused"})
-	require.NoError(x.t, x.submit(0, array, late, first, second, job("paused", "1s")))
-	x.admin(0, queue.Admin{Op: queue.SetPeriodic, Periodic: &jobs.Periodic{Name: "p", Cron: "3 * * * *", Zone: "Europe/Berlin", Task: job("p", "1s")}})
+	require.NoError(x.t, x.submit(0, array, late, first, second, timedJob("paused", "1s")))
+	x.admin(0, queue.Admin{Op: queue.SetPeriodic, Periodic: &job.Periodic{Name: "p", Cron: "3 * * * *", Zone: "Europe/Berlin", Task: timedJob("p", "1s")}})
 }
 
 // The records of every release open, keep their results and hashes, and their tasks go on. Values are
@@ -56,7 +56,7 @@ func TestStoredFormat(t *testing.T) {
 	if *writeFixture != "" {
 		st := store.InCluster()
 		x := newFleet(t, 1, launcher.Config{Store: st, KeepCount: 6}, frameworktest.Config{})
-		require.NoError(t, x.submit(0, job("expired", "1s")))
+		require.NoError(t, x.submit(0, timedJob("expired", "1s")))
 		x.wait(0, "expired")
 		require.NoError(t, x.call(0, storedRequest()).err)
 		storedLater(x)
@@ -82,8 +82,8 @@ func TestStoredFormat(t *testing.T) {
 		late := x.inspect(0, "late")
 		require.Equal(t, []any{"7", "video", 10}, []any{late.Headers["trace"], late.Labels["team"], late.Started.Minute()})
 		require.Equal(t, 5, x.inspect(0, "second").Started.Minute())
-		require.Equal(t, jobs.Succeeded, x.inspect(0, "p-20300101T000300Z").State)
-		require.Equal(t, jobs.Waiting, x.inspect(0, "paused").State)
+		require.Equal(t, job.Succeeded, x.inspect(0, "p-20300101T000300Z").State)
+		require.Equal(t, job.Waiting, x.inspect(0, "paused").State)
 		require.Len(t, x.inspect(0, "resting").History, 2)
 		storedLater(x) // the same content is recognized
 	})

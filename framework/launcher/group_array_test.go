@@ -12,13 +12,13 @@ import (
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 )
 
 func groupArray(a launcher.Array) launcher.Request {
-	tasks := []launcher.Task{job("head", "1m"), job("worker", "100h")}
+	tasks := []launcher.Task{timedJob("head", "1m"), timedJob("worker", "100h")}
 	return launcher.Request{Groups: []launcher.Group{{ID: "g", EndWithFirst: true, Array: &a, Tasks: tasks}}}
 }
 
@@ -28,12 +28,12 @@ func TestGroupArray_ThroughTakeovers(t *testing.T) {
 	request := groupArray(launcher.Array{Indices: "2,5,7", Parallel: 1})
 	require.NoError(t, x.call(1, request).err)
 	x.Run(10 * time.Second)
-	require.Equal(t, map[jobs.State]int{jobs.Running: 1, jobs.Waiting: 2}, x.inspect(0, "g").Children)
+	require.Equal(t, map[job.State]int{job.Running: 1, job.Waiting: 2}, x.inspect(0, "g").Children)
 	require.Equal(t, []string{"head_5", "worker_5"}, x.inspect(0, "g_5").Members)
 	require.NoError(t, x.call(0, launcher.Request{Cancel: "g_7"}).err)
 	x.restart(0)
 	x.Run(time.Minute)
-	require.ErrorIs(t, x.submit(0, job("worker_7", "1s")), launcher.ErrIDReused, "a retry needs the ID")
+	require.ErrorIs(t, x.submit(0, timedJob("worker_7", "1s")), launcher.ErrIDReused, "a retry needs the ID")
 	x.restart(1)
 	require.Regexp(t, "^1 of 3 members did not succeed", x.wait(0, "g").Message)
 
@@ -53,7 +53,7 @@ func TestGroupArray_ThroughTakeovers(t *testing.T) {
 func TestGroupArray_ChecksTaskIDs(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
-	require.NoError(t, x.submit(0, job("worker_1", "100h")))
+	require.NoError(t, x.submit(0, timedJob("worker_1", "100h")))
 	require.NoError(t, x.call(0, groupArray(launcher.Array{Last: 1})).err)
 	require.Contains(t, x.wait(0, "g").Message, `"worker_1" of its next member is in use`)
 
@@ -80,7 +80,7 @@ func TestGroupArray_StoredFormat(t *testing.T) {
 	require.NoError(t, x.call(0, request).err, "the same content")
 	x.admin(0, queue.Admin{Op: queue.Release, ID: "g"})
 	x.Run(10 * time.Second)
-	require.Equal(t, jobs.ReasonLimit, x.inspect(0, "g_5").Reason)
+	require.Equal(t, job.ReasonLimit, x.inspect(0, "g_5").Reason)
 	result := x.wait(0, "g")
 	require.NoError(t, result.Err())
 	require.Len(t, x.runs("worker"), 2)

@@ -17,7 +17,7 @@ import (
 var writeHostRootFixture = flag.String("write-host-root-fixture", "", "write the records of TestStored_HostRoot to this new file")
 
 func jobWithHostRoot(root string) launcher.Task {
-	reader := job("reader", "1s")
+	reader := timedJob("reader", "1s")
 	reader.Task.Volumes = []offer.Volume{{ContainerPath: "d", HostPath: "/srv/a/data", HostRoot: root}}
 	reader.Task.Command.URIs = []offer.URI{{Value: "file:///srv/a/input", HostRoot: root}}
 	return reader

@@ -11,7 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -31,7 +31,7 @@ func (x *fleet) admin(i int, op queue.Admin) (d queue.Details) {
 	return d
 }
 
-func (x *fleet) inspect(i int, id string) jobs.Job {
+func (x *fleet) inspect(i int, id string) job.Job {
 	x.t.Helper()
 	return x.admin(i, queue.Admin{Op: queue.Inspect, ID: id}).Jobs[0]
 }
@@ -54,24 +54,24 @@ func mostAtOnce(runs []frameworktest.Process) (most int) {
 func TestJobs_InspectAndRetryFromAStandBy(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 3, launcher.Config{}, frameworktest.Config{})
-	flaky := job("flaky", "1s fails")
+	flaky := timedJob("flaky", "1s fails")
 	flaky.Retry, flaky.Task.Data = &launcher.Retry{Failures: 1, First: time.Minute}, []byte{0, 255}
-	require.NoError(t, x.submit(1, flaky, job("good", "1s")))
+	require.NoError(t, x.submit(1, flaky, timedJob("good", "1s")))
 	x.Run(10 * time.Second)
 	r := x.call(1, launcher.Request{Lookup: "flaky"})
-	require.Equal(t, []any{false, jobs.BackingOff, offer.Failed, "exited with status 3"}, []any{r.Done, r.JobState, r.State, r.Message})
+	require.Equal(t, []any{false, job.BackingOff, offer.Failed, "exited with status 3"}, []any{r.Done, r.JobState, r.State, r.Message})
 	require.WithinDuration(t, x.Now().Add(time.Minute), r.NextAttempt, 11*time.Second)
 
 	x.f[0].Kill()
-	require.Equal(t, jobs.Failed, x.wait(2, "flaky").JobState)
+	require.Equal(t, job.Failed, x.wait(2, "flaky").JobState)
 	require.False(t, x.runs("flaky")[1].Began.Before(r.NextAttempt))
-	failed := jobs.Query{Filter: jobs.Filter{States: []jobs.State{jobs.Failed}}}
+	failed := job.Query{Filter: job.Filter{States: []job.State{job.Failed}}}
 	for i := 1; i <= 2; i++ {
 		page := x.admin(i, queue.Admin{Op: queue.List, Query: failed})
 		require.Len(t, page.Jobs, 1)
 		require.Equal(t, "exited with status 3", page.Jobs[0].Error)
 		j := x.inspect(i, "flaky")
-		require.Equal(t, jobs.Data{0, 255}, j.Input)
+		require.Equal(t, job.Data{0, 255}, j.Input)
 		require.Len(t, j.History, 2)
 		require.Equal(t, "flaky.2", j.History[1].Task)
 		require.NotEmpty(t, j.History[0].Hostname)
@@ -87,12 +87,12 @@ func TestJobs_RulesHoldThroughTakeovers(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{}, frameworktest.Config{})
 	named := func(name string, i int, command string) launcher.Task {
-		t := job(fmt.Sprint(name, "-", i), command)
+		t := timedJob(fmt.Sprint(name, "-", i), command)
 		t.Task.Name = name
 		return t
 	}
 	began := x.Now()
-	late, array := job("late", "1s"), job("array", "3s")
+	late, array := timedJob("late", "1s"), timedJob("array", "3s")
 	late.Start, array.Array = began.Add(50*time.Second), &launcher.Array{First: 1, Last: 30, Parallel: 3}
 	tasks := []launcher.Task{late, array}
 	for i := range 20 {
@@ -101,7 +101,7 @@ func TestJobs_RulesHoldThroughTakeovers(t *testing.T) {
 		tasks = append(tasks, narrow, slow)
 	}
 	require.NoError(t, x.submit(1, tasks...))
-	x.admin(1, queue.Admin{Op: queue.SetPeriodic, Periodic: &jobs.Periodic{Name: "tick", Every: 2 * time.Second, Task: named("tick", 0, "10ms")}})
+	x.admin(1, queue.Admin{Op: queue.SetPeriodic, Periodic: &job.Periodic{Name: "tick", Every: 2 * time.Second, Task: named("tick", 0, "10ms")}})
 	for round := range 12 {
 		x.Run(7*time.Second + time.Duration(round)*333*time.Millisecond)
 		x.restart(round % 2)
@@ -115,14 +115,14 @@ func TestJobs_RulesHoldThroughTakeovers(t *testing.T) {
 	require.False(t, x.runs("late")[0].Began.Before(late.Start))
 	require.Len(t, x.runs("array"), 30)
 	require.Equal(t, 3, mostAtOnce(x.runs("array")))
-	require.Equal(t, map[jobs.State]int{jobs.Succeeded: 30}, x.inspect(1, "array").Children)
+	require.Equal(t, map[job.State]int{job.Succeeded: 30}, x.inspect(1, "array").Children)
 	require.Equal(t, 2, mostAtOnce(x.runs("narrow")))
 	slow := x.runs("slow")
 	require.Len(t, slow, 20)
 	for i := 4; i < len(slow); i++ {
 		require.Greater(t, slow[i].Began.Sub(slow[i-4].Began), 19*time.Second)
 	}
-	ticks := x.admin(1, queue.Admin{Op: queue.List, Query: jobs.Query{OldestFirst: true, Filter: jobs.Filter{Labels: map[string]string{"periodic": "tick"}}}}).Jobs
+	ticks := x.admin(1, queue.Admin{Op: queue.List, Query: job.Query{OldestFirst: true, Filter: job.Filter{Labels: map[string]string{"periodic": "tick"}}}}).Jobs
 	require.Greater(t, len(ticks), 50)
 	require.Len(t, x.runs("tick"), len(ticks))
 	for i, j := range ticks {
@@ -134,12 +134,12 @@ func TestJobs_RulesHoldThroughTakeovers(t *testing.T) {
 func TestJobs_PauseRecallsJobsAndOutlivesTakeover(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{}, frameworktest.Config{Slaves: 1})
-	array := job("a", "10s")
+	array := timedJob("a", "10s")
 	array.Array = &launcher.Array{Last: 9}
 	require.NoError(t, x.submit(1, array))
 	x.Until(time.Minute, func() bool { return x.Running() == 4 })
 	x.admin(1, queue.Admin{Op: queue.Pause, ID: "a"})
-	require.NoError(t, x.call(1, launcher.Request{Tasks: []launcher.Task{job("other", "1s")}, Wait: "other"}).Err())
+	require.NoError(t, x.call(1, launcher.Request{Tasks: []launcher.Task{timedJob("other", "1s")}, Wait: "other"}).Err())
 	x.f[0].Kill()
 	x.Run(time.Minute)
 	require.Len(t, x.runs("a"), 4)
@@ -152,7 +152,7 @@ func TestJobs_PauseRecallsJobsAndOutlivesTakeover(t *testing.T) {
 func TestJobs_AbandonedCall(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{}, frameworktest.Config{})
-	call := launcher.Request{Tasks: []launcher.Task{job("a", "1m")}, Wait: "a", CancelIfAbandoned: true}
+	call := launcher.Request{Tasks: []launcher.Task{timedJob("a", "1m")}, Wait: "a", CancelIfAbandoned: true}
 	var leave []func()
 	for _, l := range x.l {
 		leave = append(leave, l.Send(call, func(launcher.Result, error) { t.Error("answered") }))
@@ -176,7 +176,7 @@ func TestJobs_PrepareChangesOneAttempt(t *testing.T) {
 	}}, frameworktest.Config{})
 	var tasks []launcher.Task
 	for i := range 4 {
-		tasks = append(tasks, job("a", "1s"))
+		tasks = append(tasks, timedJob("a", "1s"))
 		tasks[i].Task.ID = offer.TaskID(fmt.Sprint("a", i))
 	}
 	require.NoError(t, x.submit(0, tasks...))
@@ -192,7 +192,7 @@ func TestJobs_PrepareMayCompleteATask(t *testing.T) {
 		task.WorkingDir = "/srv/" + task.WorkingDir
 		return nil
 	}}, frameworktest.Config{})
-	task := job("a", "1s")
+	task := timedJob("a", "1s")
 	task.Task.WorkingDir = "relative"
 	require.NoError(t, x.submit(0, task))
 	x.Until(time.Minute, func() bool { return len(x.runs("a")) == 1 })
@@ -203,7 +203,7 @@ func TestJobs_GangsAndArraysSayWhyTheyWait(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{})
 	misspelled := func(id string) launcher.Task {
-		task := job(id, "1s")
+		task := timedJob(id, "1s")
 		task.Task.Resources = resource.Must("cpu:1;mem:32")
 		return task
 	}
@@ -215,7 +215,7 @@ func TestJobs_GangsAndArraysSayWhyTheyWait(t *testing.T) {
 	for _, id := range []string{"one", "gang", "array"} {
 		assert.Contains(t, x.inspect(0, id).Why, `no slave has the resource "cpu"`, id)
 	}
-	listed := x.admin(0, queue.Admin{Op: queue.List, Query: jobs.Query{Filter: jobs.Filter{TopLevel: true}}}).Jobs
+	listed := x.admin(0, queue.Admin{Op: queue.List, Query: job.Query{Filter: job.Filter{TopLevel: true}}}).Jobs
 	require.Len(t, listed, 3)
 	for _, j := range listed {
 		assert.Contains(t, j.Why, `no slave has the resource "cpu"`, j.ID)

@@ -10,7 +10,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 )
 
@@ -28,21 +28,21 @@ func TestUpdate_ShowsEnforcedTimeout(t *testing.T) {
 	}
 	st := store.InCluster()
 	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
-	array := job("a", "10m")
+	array := timedJob("a", "10m")
 	array.Array = &launcher.Array{Last: 2, Parallel: 2}
 	array.Task.MaxCompletion = before
 	require.NoError(t, x.submit(0, array))
 	x.Run(10 * time.Second)
 	for _, limit := range []time.Duration{0, after} {
-		x.admin(0, queue.Admin{Op: queue.Update, ID: "a", Update: &jobs.Update{Timeout: new(jobs.Duration(limit))}})
+		x.admin(0, queue.Admin{Op: queue.Update, ID: "a", Update: &job.Update{Timeout: new(job.Duration(limit))}})
 	}
 	x.restart(0)
 	require.Equal(t, []time.Duration{before, before, after}, shown(x))
 
 	x.admin(0, queue.Admin{Op: queue.Requeue, ID: "a_1"})
 	x.wait(0, "a")
-	require.Equal(t, jobs.ReasonTimeLimit, x.inspect(0, "a_0").Reason)
-	require.Equal(t, jobs.Succeeded, x.inspect(0, "a_1").State)
+	require.Equal(t, job.ReasonTimeLimit, x.inspect(0, "a_0").Reason)
+	require.Equal(t, job.Succeeded, x.inspect(0, "a_1").State)
 	require.Equal(t, []time.Duration{before, after, after}, shown(x))
 
 	if *writeTimeoutFixture != "" {

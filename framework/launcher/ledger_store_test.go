@@ -43,7 +43,7 @@ func TestLedger_CallbackDoesNotRunAheadOfTheStore(t *testing.T) {
 	st := &hangingStore{Store: store.InCluster()}
 	x := newFleet(t, 1, launcher.Config{Store: st, OnOutcomes: countEnds(&ends)}, frameworktest.Config{Slaves: 1})
 	store.Bind(st.Store, x.f[0].Session())
-	require.NoError(t, x.submit(0, job("a", "10s"), job("b", "10.03s"), job("c", "10.06s")))
+	require.NoError(t, x.submit(0, timedJob("a", "10s"), timedJob("b", "10.03s"), timedJob("c", "10.06s")))
 	x.Until(time.Minute, func() bool { return x.Running() == 3 })
 
 	st.hangs = true
@@ -60,7 +60,7 @@ func TestLedger_FailedLeaderReportsNoOutcomes(t *testing.T) {
 	t.Parallel()
 	ends := 0
 	x := newFleet(t, 1, launcher.Config{OnOutcomes: countEnds(&ends)}, frameworktest.Config{})
-	require.NoError(t, x.submit(0, job("a", "10s")))
+	require.NoError(t, x.submit(0, timedJob("a", "10s")))
 	x.Run(5 * time.Second)
 	require.Equal(t, 1, x.Running())
 

@@ -45,7 +45,7 @@ func TestDurable_LastRetryWaitsForABusySlave(t *testing.T) {
 	x := startWithBrokenSlave(t, 1)
 	var answers []*answer
 	for i := range 48 {
-		call := job(fmt.Sprint("job-", i), "40s")
+		call := timedJob(fmt.Sprint("job-", i), "40s")
 		call.Retry = &launcher.Retry{Failures: 1}
 		answers = append(answers, x.do(call))
 	}

@@ -13,7 +13,7 @@ import (
 // handlers' goroutine, by handle, which one timer brings about whenever something is due.
 
 // leader returns the driver of the queue, or nil if there is no store or this instance stands by.
-func (l *Launcher) leader() *leader {
+func (l *Launcher) leader() *leadership {
 	if l.durable == nil {
 		return nil
 	}

@@ -30,7 +30,7 @@ func outputModes(x *fleet, id string) (modes []string) {
 }
 
 func heldWithOutput(p launcher.Process) launcher.Task {
-	task := job("files", "1h")
+	task := timedJob("files", "1h")
 	task.Held, task.Process = true, &p
 	return task
 }

@@ -20,7 +20,7 @@ var writeOutputsFixture = flag.String("write-outputs-fixture", "", "write the re
 func TestStored_OutputsOnFailure(t *testing.T) {
 	t.Parallel()
 	tests := func(onFailure bool) launcher.Task {
-		task := job("tests", "1s")
+		task := timedJob("tests", "1s")
 		task.Held = true
 		task.Task.Files = &offer.Files{Outputs: []string{"report"}, OutputsOnFailure: onFailure}
 		return task

@@ -12,7 +12,7 @@ import (
 // maxPauseProblems leaves room for the framework's other problems.
 const maxPauseProblems = offer.MaxProblems / 8
 
-func (ld *leader) reportPauses(e queue.Pauses) {
+func (ld *leadership) reportPauses(e queue.Pauses) {
 	ld.l.note("report problems", ld.session.SetProblems("pauses", pauseProblems(e, launcherFlag(ld.l.name()))))
 }
 

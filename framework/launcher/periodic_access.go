@@ -45,7 +45,7 @@ func ownerOf(r *http.Request) *queue.Owner {
 	return nil
 }
 
-func (ld *leader) authorize(e queue.Authorize) {
+func (ld *leadership) authorize(e queue.Authorize) {
 	session := ld.session
 	c, _ := ld.runChecks.Load().(*runChecks)
 	answer := func(ev queue.Authorized) {

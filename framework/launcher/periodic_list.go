@@ -56,7 +56,7 @@ func crontabIn(zones *calendar.Zones) func(text, zone string) (queue.Calendar, e
 	}
 }
 
-func (ld *leader) reportLeftovers(e queue.Leftovers) {
+func (ld *leadership) reportLeftovers(e queue.Leftovers) {
 	const code = "schedules-unlisted"
 	var problems []offer.Problem
 	if len(e.Names) > 0 {

@@ -17,7 +17,7 @@ import (
 const maxPeriodicProblems = offer.MaxProblems / 2
 
 // reportPeriodics lets the roles take turns, so that one tenant's failures cannot hide another's.
-func (ld *leader) reportPeriodics(e queue.TroubledPeriodics) {
+func (ld *leadership) reportPeriodics(e queue.TroubledPeriodics) {
 	flag := launcherFlag(ld.l.name())
 	byRole := map[string][]offer.Problem{}
 	for _, p := range e.List {

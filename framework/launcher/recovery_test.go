@@ -25,7 +25,7 @@ func TestDurable_DeadMachineDelaysShortCallsBySeconds(t *testing.T) {
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{Slaves: 3})
 	var answers []*answer
 	for i := range 6 {
-		answers = append(answers, x.do(job(fmt.Sprint("job-", i), "1s")))
+		answers = append(answers, x.do(timedJob(fmt.Sprint("job-", i), "1s")))
 	}
 	x.Until(time.Minute, func() bool { return x.Running() == 6 })
 	x.CrashSlave(0, 24*time.Hour)
@@ -43,7 +43,7 @@ func TestDurable_DeadMachineDelaysShortCallsBySeconds(t *testing.T) {
 func TestDurable_ProportionalWaitSurvivesTakeover(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{Slaves: 2})
-	require.NoError(t, x.submit(0, job("a", "10h")))
+	require.NoError(t, x.submit(0, timedJob("a", "10h")))
 	x.Run(10 * time.Minute)
 	x.restart(0)
 	x.Run(10 * time.Second)
@@ -56,7 +56,7 @@ func TestDurable_ProportionalWaitSurvivesTakeover(t *testing.T) {
 func TestDurable_CancelReleasesWaiterOfSilentSlave(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{Slaves: 1})
-	a := x.do(job("a", "10h"))
+	a := x.do(timedJob("a", "10h"))
 	x.Run(5 * time.Second)
 	x.CutSlave(0, time.Minute)
 	require.NoError(t, x.call(0, launcher.Request{Cancel: "a"}).err)
@@ -74,7 +74,7 @@ func TestDurable_GivenUpAttemptIsKilledAfterAFailover(t *testing.T) {
 	for _, c := range []struct{ cancel, takeover bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{Slaves: 2})
-			require.NoError(t, x.submit(0, job("a", "10h")))
+			require.NoError(t, x.submit(0, timedJob("a", "10h")))
 			x.Run(5 * time.Second)
 			x.CutSlave(x.runs("a")[0].Slave, time.Minute)
 			left := 1
@@ -118,7 +118,7 @@ func TestDurable_BrokenSlaveFailsNoCallWithRetries(t *testing.T) {
 		x := startWithBrokenSlave(t, uint64(seed+1))
 		var answers []*answer
 		for i := range 40 {
-			call := job(fmt.Sprint("job-", i), length)
+			call := timedJob(fmt.Sprint("job-", i), length)
 			call.Retry = &launcher.Retry{Failures: 3}
 			answers = append(answers, x.do(call))
 		}
@@ -137,12 +137,12 @@ func TestDurable_AvoidedSlaveRunsWhatOnlyItCan(t *testing.T) {
 	t.Parallel()
 	x := startWithBrokenSlave(t, 1)
 	for i := range 12 {
-		call := job(fmt.Sprint("job-", i), "100ms")
+		call := timedJob(fmt.Sprint("job-", i), "100ms")
 		call.Retry = &launcher.Retry{Failures: 1}
 		x.do(call)
 	}
 	x.Until(time.Minute, func() bool { return len(x.l[0].Avoided()) > 0 })
-	pinned, began := job("pinned", "1s"), x.Now()
+	pinned, began := timedJob("pinned", "1s"), x.Now()
 	pinned.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: x.l[0].Avoided()[0].Hostname}}
 	require.EqualValues(t, "s-1", x.await(x.do(pinned)).Slave)
 	require.Less(t, x.Now().Sub(began), time.Second)
@@ -180,7 +180,7 @@ func TestDurable_FailoversDropNoAtMostOnceJob(t *testing.T) {
 }
 
 func onceJob(id, command string) launcher.Task {
-	t := job(id, command)
+	t := timedJob(id, command)
 	t.Retry, t.Unreachable = &launcher.Retry{Losses: launcher.Never}, &launcher.Unreachable{Replace: launcher.Wait}
 	return t
 }

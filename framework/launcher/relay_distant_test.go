@@ -36,13 +36,13 @@ func TestRelay_ADistantStandByGoesOnForwarding(t *testing.T) {
 			x := newFleet(t, 1, launcher.Config{}, frameworktest.Config{})
 			x.l = append(x.l, x.launcher())
 			x.f = append(x.f, x.Start(framework.Config{Name: "jobs", StandBy: true}, distant{x.l[1], delay}))
-			require.NoError(t, x.submit(0, job("long", "1h")))
+			require.NoError(t, x.submit(0, timedJob("long", "1h")))
 			x.send(1, launcher.Request{Wait: "long"})
 
 			var answers []*answer
 			for i := range 10 {
 				x.Run(130 * time.Millisecond)
-				answers = append(answers, x.send(1, launcher.Request{Tasks: []launcher.Task{job(fmt.Sprint("short-", i), "1s")}}))
+				answers = append(answers, x.send(1, launcher.Request{Tasks: []launcher.Task{timedJob(fmt.Sprint("short-", i), "1s")}}))
 			}
 			x.Run(10 * time.Second)
 			for i, a := range answers {

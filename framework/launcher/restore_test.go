@@ -33,12 +33,12 @@ func TestDurable_RolledBackStoreAdoptsWhatSlavesReport(t *testing.T) {
 	t.Parallel()
 	st := store.InCluster()
 	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
-	retried := job("retried", "10m")
-	require.NoError(t, x.submit(0, job("gate", "20s"), job("blocked", "10m", "gate"), job("ends", "1m", "gate"), job("unwanted", "10m", "gate"), retried))
+	retried := timedJob("retried", "10m")
+	require.NoError(t, x.submit(0, timedJob("gate", "20s"), timedJob("blocked", "10m", "gate"), timedJob("ends", "1m", "gate"), timedJob("unwanted", "10m", "gate"), retried))
 	x.Run(5 * time.Second)
 	saved := snapshot(t, x, st)
 	x.DrainSlave(x.runs("retried")[0].Slave, time.Second)
-	require.NoError(t, x.submit(0, job("lost", "10m"), job("lost-and-ended", "2m")))
+	require.NoError(t, x.submit(0, timedJob("lost", "10m"), timedJob("lost-and-ended", "2m")))
 	x.Run(50 * time.Second)
 	before := len(x.f[0].Processes())
 	require.Len(t, x.runs("retried"), 2)
@@ -52,7 +52,7 @@ func TestDurable_RolledBackStoreAdoptsWhatSlavesReport(t *testing.T) {
 
 	require.NoError(t, x.call(0, launcher.Request{Resume: true}).err)
 	x.Run(2 * time.Minute)
-	require.NoError(t, x.submit(0, job("lost", "10m"), job("lost-and-ended", "2m")))
+	require.NoError(t, x.submit(0, timedJob("lost", "10m"), timedJob("lost-and-ended", "2m")))
 	for _, id := range []string{"gate", "blocked", "ends", "retried", "lost", "lost-and-ended"} {
 		require.NoError(t, x.wait(0, id).Err())
 	}
@@ -69,12 +69,12 @@ func TestDurable_RolledBackStoreAdoptsWhatSlavesReport(t *testing.T) {
 func TestDurable_ResumeWorksOnStandByAndOutlivesTakeover(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{Paused: true}, frameworktest.Config{})
-	require.NoError(t, x.submit(1, job("a", "1s")))
+	require.NoError(t, x.submit(1, timedJob("a", "1s")))
 	x.Run(time.Minute)
 	require.Empty(t, x.runs("a"))
 	require.NoError(t, x.call(1, launcher.Request{Resume: true}).err)
 	require.NoError(t, x.wait(1, "a").Err())
 	x.f[0].Kill()
-	require.NoError(t, x.submit(1, job("b", "1s")))
+	require.NoError(t, x.submit(1, timedJob("b", "1s")))
 	require.NoError(t, x.wait(1, "b").Err())
 }

@@ -18,7 +18,7 @@ var writeRunnerFixture = flag.String("write-runner-fixture", "", "write the reco
 // The fixture has a held job that names a runner and prefers some slaves.
 func TestStored_RunnerAndPreferences(t *testing.T) {
 	t.Parallel()
-	module := job("module", "1s")
+	module := timedJob("module", "1s")
 	module.Held, module.Task.Runner = true, "wasm"
 	module.Preferences = []launcher.Constraint{{Field: "disk", Op: launcher.Is, Value: "ssd"}}
 	if *writeRunnerFixture != "" {

@@ -19,7 +19,7 @@ func TestExplain_NamesASilentSlave(t *testing.T) {
 	x := newFleet(t, 1, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
 	once := onceJob("once", "4m")
 	once.Task.MaxCompletion = 5 * time.Minute
-	next := job("next", "1s")
+	next := timedJob("next", "1s")
 	next.AfterAny = []string{"once"}
 	require.NoError(t, x.submit(0, once, next))
 	x.Run(10 * time.Second)
@@ -45,7 +45,7 @@ func TestExplain_NamesASilentSlave(t *testing.T) {
 func TestExplain_ForgetsASilentSlaveWithTheNextAttempt(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
-	replaced := job("replaced", "1h")
+	replaced := timedJob("replaced", "1h")
 	replaced.Unreachable = &launcher.Unreachable{Replace: 2 * time.Minute}
 	require.NoError(t, x.submit(0, replaced))
 	x.Run(10 * time.Second)

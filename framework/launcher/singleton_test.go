@@ -9,7 +9,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -18,7 +18,7 @@ import (
 func TestSingleton_WaitsForJobsThatItDoesNotList(t *testing.T) {
 	t.Parallel()
 	singleton := func(id, user, command string) launcher.Task {
-		task := job(id, command)
+		task := timedJob(id, command)
 		task.Task.Name = "chain"
 		task.Task.Labels = []resource.Label{{Key: "slurm.singleton", Value: "yes"}, {Key: "slurm.user", Value: user}}
 		return task
@@ -33,8 +33,8 @@ func TestSingleton_WaitsForJobsThatItDoesNotList(t *testing.T) {
 	}
 	x.restart(0)
 	x.Run(time.Minute)
-	require.Equal(t, jobs.Succeeded, x.inspect(0, "other").State)
-	require.Equal(t, jobs.Blocked, x.inspect(0, "array").State)
+	require.Equal(t, job.Succeeded, x.inspect(0, "other").State)
+	require.Equal(t, job.Blocked, x.inspect(0, "array").State)
 
 	require.NoError(t, x.submit(0, array, last), "the same content")
 	last.AfterFailure = nil
@@ -42,8 +42,8 @@ func TestSingleton_WaitsForJobsThatItDoesNotList(t *testing.T) {
 
 	x.wait(0, "first")
 	x.Run(time.Minute)
-	require.Equal(t, map[jobs.State]int{jobs.Running: 2}, x.inspect(0, "array").Children)
-	require.Equal(t, jobs.Blocked, x.inspect(0, "last").State)
+	require.Equal(t, map[job.State]int{job.Running: 2}, x.inspect(0, "array").Children)
+	require.Equal(t, job.Blocked, x.inspect(0, "last").State)
 	result := x.wait(0, "last")
 	require.NoError(t, result.Err())
 }
@@ -53,7 +53,7 @@ func TestSingleton_RolledBackJobWaitsForItsSuccessor(t *testing.T) {
 	t.Parallel()
 	st := store.InCluster()
 	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
-	first, second := job("first", "20s"), job("second", "10m")
+	first, second := timedJob("first", "20s"), timedJob("second", "10m")
 	first.Limit = &launcher.Limit{Key: "singleton", Running: 1}
 	second.Limit = first.Limit
 	second.AfterAny = []string{"first"}
@@ -76,7 +76,7 @@ func TestSingleton_WaitsForRequeuedPredecessor(t *testing.T) {
 	t.Parallel()
 	x := newFleet(t, 1, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
 	for _, id := range []string{"first", "second"} {
-		task := job(id, "1m")
+		task := timedJob(id, "1m")
 		task.Task.Name = "chain"
 		task.Task.Labels = []resource.Label{{Key: "slurm.singleton", Value: "yes"}, {Key: "slurm.user", Value: "ann"}}
 		task.Limit = &launcher.Limit{Key: "singleton", Running: 1}
@@ -87,8 +87,8 @@ func TestSingleton_WaitsForRequeuedPredecessor(t *testing.T) {
 	x.admin(0, queue.Admin{Op: queue.Hold, ID: "first"})
 	x.admin(0, queue.Admin{Op: queue.Requeue, ID: "first"})
 	x.Run(5 * time.Minute)
-	require.Equal(t, jobs.ReasonHeld, x.inspect(0, "first").Reason)
-	require.Equal(t, jobs.Blocked, x.inspect(0, "second").State)
+	require.Equal(t, job.ReasonHeld, x.inspect(0, "first").Reason)
+	require.Equal(t, job.Blocked, x.inspect(0, "second").State)
 	x.admin(0, queue.Admin{Op: queue.Release, ID: "first"})
 	require.NoError(t, x.wait(0, "second").Err())
 }

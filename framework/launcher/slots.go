@@ -83,7 +83,7 @@ func (l *Launcher) hand(e launchercore.Hand) {
 
 // endHoldWithSlots gives the queue what slaves have reported. It first asks each slot that runs which
 // call it has: a master does not know that, and the call must not be started a second time.
-func (ld *leader) endHoldWithSlots(questionsLeft int) {
+func (ld *leadership) endHoldWithSlots(questionsLeft int) {
 	reported := ld.l.takeover.reported()
 	silent := silentSlots(reported)
 	if len(silent) == 0 || questionsLeft == 0 {

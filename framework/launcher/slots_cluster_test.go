@@ -21,7 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/isolation/function"
@@ -180,7 +180,7 @@ func (s *burstSite) enqueue(lists ...[]launcher.Task) {
 }
 
 // amidBacklog submits a call between quick ones of its kind, and returns its attempt once it runs in a slot.
-func (s *burstSite) amidBacklog(f *task.Function[chore, string], id string, takes time.Duration) jobs.Attempt {
+func (s *burstSite) amidBacklog(f *task.Function[chore, string], id string, takes time.Duration) job.Attempt {
 	s.enqueue(s.quickCalls(f, "before-"+id, 60), []launcher.Task{s.choreOf(f, id, takes)}, s.quickCalls(f, "after-"+id, 600))
 	s.Until(time.Minute, func() bool { return len(s.runsOf(id)) > 0 })
 	attempt := s.inspect(0, id).History[0]
@@ -195,8 +195,8 @@ func (s *burstSite) runsOf(id string) []*choreRun {
 }
 
 func (s *burstSite) openCalls() (n int) {
-	open := slices.DeleteFunc(jobs.States(), jobs.State.Ended)
-	return len(s.admin(0, queue.Admin{Op: queue.List, Query: jobs.Query{Filter: jobs.Filter{States: open}, Limit: 1}}).Jobs)
+	open := slices.DeleteFunc(job.States(), job.State.Ended)
+	return len(s.admin(0, queue.Admin{Op: queue.List, Query: job.Query{Filter: job.Filter{States: open}, Limit: 1}}).Jobs)
 }
 
 // drain waits for the end of all calls, and then of all slots.

@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/core/message"
@@ -268,13 +268,13 @@ func TestSlots_BareEndIsNoResult(t *testing.T) {
 func TestSlots_ReconciledEndIsNoResult(t *testing.T) {
 	for name, x := range map[string]struct {
 		state offer.State
-		end   func(*burstSite, jobs.Attempt)
+		end   func(*burstSite, job.Attempt)
 	}{
-		"idle": {offer.Finished, func(*burstSite, jobs.Attempt) {}},
-		"killed": {offer.Killed, func(s *burstSite, a jobs.Attempt) {
+		"idle": {offer.Finished, func(*burstSite, job.Attempt) {}},
+		"killed": {offer.Killed, func(s *burstSite, a job.Attempt) {
 			s.world.Ask(message.Operate{Verb: message.VerbKill, Framework: s.l[0].Session().ID(), Task: offer.TaskID(a.Slot)})
 		}},
-		"drained": {offer.Killed, func(s *burstSite, a jobs.Attempt) { s.DrainSlave(s.slaveOf(a), time.Minute) }},
+		"drained": {offer.Killed, func(s *burstSite, a job.Attempt) { s.DrainSlave(s.slaveOf(a), time.Minute) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -303,11 +303,11 @@ func TestSlots_ReconciledEndIsNoResult(t *testing.T) {
 }
 
 // leaveUnreported kills the launcher when a call reaches its slot, and returns that attempt.
-func (s *burstSite) leaveUnreported(id string) (attempt jobs.Attempt) {
+func (s *burstSite) leaveUnreported(id string) (attempt job.Attempt) {
 	s.onMessage = func(p *burstWorker, data []byte) bool {
 		for e := range warmcall.Entries(data) {
 			if string(e.Attempt) == id {
-				attempt = jobs.Attempt{Slot: string(e.Slot), Slave: string(p.slave.Slave().ID)}
+				attempt = job.Attempt{Slot: string(e.Slot), Slave: string(p.slave.Slave().ID)}
 			}
 		}
 		return true
@@ -374,7 +374,7 @@ func TestSlots_KillWhatWasGivenUp(t *testing.T) {
 	}
 }
 
-func (s *burstSite) slaveOf(a jobs.Attempt) int {
+func (s *burstSite) slaveOf(a job.Attempt) int {
 	if string(s.world.SlaveID(0)) == a.Slave {
 		return 0
 	}
@@ -433,7 +433,7 @@ func TestSlots_CancelAfterRestoreSparesTheSlotsLaterCall(t *testing.T) {
 		s.restart(0)
 		s.Run(10 * time.Second)
 		stale := 0
-		for _, j := range s.admin(0, queue.Admin{Op: queue.List, Query: jobs.Query{Limit: jobs.MaxLimit, OldestFirst: true}}).Jobs[:60] {
+		for _, j := range s.admin(0, queue.Admin{Op: queue.List, Query: job.Query{Limit: job.MaxLimit, OldestFirst: true}}).Jobs[:60] {
 			if h := s.inspect(0, j.ID).History; !j.State.Ended() && len(h) > 0 && h[0].Slot == slow.Slot {
 				stale++
 				require.NoError(s.t, s.call(0, launcher.Request{Cancel: j.ID}).err)
@@ -449,7 +449,7 @@ func TestSlots_CancelAfterRestoreSparesTheSlotsLaterCall(t *testing.T) {
 
 // drainExcept waits until no more than n calls are open.
 func (s *burstSite) drainExcept(n int) {
-	open := queue.Admin{Op: queue.List, Query: jobs.Query{Filter: jobs.Filter{States: slices.DeleteFunc(jobs.States(), jobs.State.Ended)}, Limit: n + 1}}
+	open := queue.Admin{Op: queue.List, Query: job.Query{Filter: job.Filter{States: slices.DeleteFunc(job.States(), job.State.Ended)}, Limit: n + 1}}
 	s.Until(time.Minute, func() bool { return len(s.admin(0, open).Jobs) <= n })
 }
 

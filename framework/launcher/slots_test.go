@@ -213,7 +213,7 @@ func TestSlots_PreemptionHitsOneCall(t *testing.T) {
 		}
 		s.enqueue(calls, s.quickCalls(s.chore, "behind", 100))
 		s.Run(10 * time.Second)
-		urgent := job("urgent", "1s")
+		urgent := timedJob("urgent", "1s")
 		urgent.Priority, urgent.Preempt = 5, true
 		require.NoError(s.t, s.submit(0, urgent))
 		require.NoError(s.t, s.wait(0, "urgent").Err())
@@ -320,7 +320,7 @@ func TestSlots_LeaveOthersTheirShare(t *testing.T) {
 					s.l = append(s.l, s.launcher())
 					s.f = append(s.f, s.Start(framework.Config{Name: "rival"}, s.l[rival]))
 				}
-				require.NoError(s.t, s.submit(rival, inRole("rival", []launcher.Task{job("joins", "1ms")})...))
+				require.NoError(s.t, s.submit(rival, inRole("rival", []launcher.Task{timedJob("joins", "1ms")})...))
 				s.wait(rival, "joins")
 				s.enqueue(s.quickCalls(s.chore, "backlog", 5000))
 
@@ -328,7 +328,7 @@ func TestSlots_LeaveOthersTheirShare(t *testing.T) {
 					s.Run(time.Duration(300+170*round) * time.Millisecond)
 					asked := s.Now()
 					ids := []string{fmt.Sprint("a", round), fmt.Sprint("b", round)}
-					require.NoError(s.t, s.submit(rival, inRole("rival", []launcher.Task{job(ids[0], "1500ms"), job(ids[1], "1500ms")})...))
+					require.NoError(s.t, s.submit(rival, inRole("rival", []launcher.Task{timedJob(ids[0], "1500ms"), timedJob(ids[1], "1500ms")})...))
 					for _, id := range ids {
 						s.wait(rival, id)
 						i := slices.IndexFunc(s.f[rival].Processes(), func(p frameworktest.Process) bool { return p.Task.Name == id })

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher"
-	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
@@ -22,7 +22,7 @@ func deployThreeSteps(t *testing.T) *deployment {
 // endedBefore counts the jobs of some names that had ended when a job did.
 func (d *deployment) endedBefore(id string, names ...string) (n int) {
 	ended := d.wait(0, id).Ended
-	for _, j := range d.list(jobs.Filter{Names: names}) {
+	for _, j := range d.list(job.Filter{Names: names}) {
 		if j.State.Ended() && j.Ended.Before(ended) {
 			n++
 		}

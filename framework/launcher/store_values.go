@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	leadership "github.com/meros-project/meros/framework/internal/leader"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/core/kvtable"
@@ -30,7 +30,7 @@ type excerptStore interface {
 
 // A storeReader reads an excerptStore for a leader. Launcher.mu guards it.
 type storeReader struct {
-	ld      *leader
+	ld      *leadership
 	store   excerptStore
 	askedAt time.Time // for the limit
 }
@@ -69,7 +69,7 @@ func (r *storeReader) loadOutline(limit int64) {
 func (r *storeReader) fetch(e queue.Fetch) {
 	r.store.Fetch(e.Places, func(found []kvtable.Excerpt, err error) {
 		r.ld.fromStore(func(err error) {
-			if leadership.Classify(err) == leadership.Uncertain {
+			if leader.Classify(err) == leader.Uncertain {
 				r.ld.fail("read stored tasks", hosted.Mark(hosted.StoreFails, err))
 				return
 			}
@@ -92,7 +92,7 @@ func (r *storeReader) readLimit() {
 	})
 }
 
-func (ld *leader) reportShortened(e queue.Shortened) {
+func (ld *leadership) reportShortened(e queue.Shortened) {
 	const code = "retention-shortened"
 	var problems []offer.Problem
 	if s := ld.session; e.Promised != 0 {
@@ -109,7 +109,7 @@ func (ld *leader) reportShortened(e queue.Shortened) {
 	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }
 
-func (ld *leader) reportForgottenIDs(e queue.IDsForgotten) {
+func (ld *leadership) reportForgottenIDs(e queue.IDsForgotten) {
 	const code = "ids-forgotten"
 	var problems []offer.Problem
 	if e.Active {

@@ -38,7 +38,7 @@ func TestStoredFormat_InvalidTasks(t *testing.T) {
 		require.Equal(t, offer.TaskID(id), x.runs(id)[0].Task.ID, "it is the first attempt")
 	}
 
-	again := job("again", "1s")
+	again := timedJob("again", "1s")
 	again.Task.WorkingDir = "work"
 	require.ErrorContains(t, x.submit(0, again), `Task.Task.WorkingDir: working directory "work"`)
 }

@@ -20,7 +20,7 @@ var writePatientFixture = flag.String("write-patient-fixture", "", "write the re
 func TestStored_APatientJobStaysPatient(t *testing.T) {
 	t.Parallel()
 	wholeSlave := func(id string) launcher.Task {
-		task := job(id, "5m")
+		task := timedJob(id, "5m")
 		task.Slave = "s-1"
 		task.Task.Resources = resource.Must("cpus:4;mem:32")
 		task.Task.MaxCompletion = 8 * time.Hour

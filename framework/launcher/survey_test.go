@@ -13,7 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
@@ -43,17 +43,17 @@ func countInBurst(t *testing.T, submit func(*testing.T, *launcher.Launcher, laun
 		defer synccluster.Run(t, func(ctx context.Context) error { return l.Run(ctx, cfg) })()
 
 		count := func() (n int) {
-			counts, err := l.Count(t.Context(), jobapi.Filter{})
+			counts, err := l.Count(t.Context(), job.Filter{})
 			require.NoError(t, err)
 			for _, c := range counts {
-				n += c.States[jobapi.Waiting]
+				n += c.States[job.Waiting]
 			}
 			return n
 		}
 		require.Zero(t, count())
 
 		for i := range burstJobs {
-			task := job(strconv.Itoa(i), "1s")
+			task := timedJob(strconv.Itoa(i), "1s")
 			task.Held, task.Task.Data = true, make([]byte, 200_000)
 			submit(t, l, task)
 		}
@@ -62,7 +62,7 @@ func countInBurst(t *testing.T, submit func(*testing.T, *launcher.Launcher, laun
 		seen = count()
 		took = time.Since(began)
 
-		require.NoError(t, l.Enqueue(t.Context(), job("last", "1s")))
+		require.NoError(t, l.Enqueue(t.Context(), timedJob("last", "1s")))
 		require.Equal(t, burstJobs+1, count())
 	})
 	return seen, took

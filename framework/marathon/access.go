@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/httpaccess"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/frameworknames"
@@ -74,9 +74,9 @@ func (c *call) prune(g *marathoncore.Group) bool {
 }
 
 // authorizer returns Request.Authorize for the caller. It checks, and so audits, each ID once.
-func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
+func (c *call) authorizer(terms access.Terms) func(marathontypes.Claim) *spec.Error {
 	ctx, granted := c.r.Context(), map[string]bool{}
-	return func(claim core.Claim) *spec.Error {
+	return func(claim marathontypes.Claim) *spec.Error {
 		if !granted[claim.ID] {
 			if err := c.check(access.WriteApp, claim.ID); err != nil {
 				return err
@@ -113,7 +113,7 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 
 // tenantOf returns Request.Tenant for a caller; nil if the policy gives it no roles, no caps and
 // no defaults.
-func tenantOf(terms access.Terms) *core.Tenant {
+func tenantOf(terms access.Terms) *marathontypes.Tenant {
 	k, roles := terms.Cap(), terms.Roles()
 	defaults := taskdefaults.Of(terms)
 	hostRoots := terms.HostRoots()
@@ -121,20 +121,20 @@ func tenantOf(terms access.Terms) *core.Tenant {
 	if !terms.Capped() && k.Principals == nil && roles == nil && !hasDefaults {
 		return nil
 	}
-	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB,
-		core.LimitGroups: 0, core.LimitServicePorts: 0}
-	return &core.Tenant{
+	caps := [...]int{marathontypes.LimitDeployments: k.Deployments, marathontypes.LimitApps: k.Apps, marathontypes.LimitInstances: k.Instances, marathontypes.LimitStoreMiB: k.StoreMiB,
+		marathontypes.LimitGroups: 0, marathontypes.LimitServicePorts: 0}
+	return &marathontypes.Tenant{
 		Roles: roles, LowestPort: terms.LowestServicePort(), Access: defaults.Access, DiskIO: defaults.DiskIO, HostRoots: hostRoots,
 		Role: func(id string) string { return terms.Role(access.WriteApp, id) },
 		User: func(id string) string { return terms.User(access.WriteApp, id) },
 		Owns: func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },
-		Share: func(of core.Limit, limit int) (own, all int) {
-			if of == core.LimitServiceNames {
+		Share: func(of marathontypes.Limit, limit int) (own, all int) {
+			if of == marathontypes.LimitServiceNames {
 				joint, _ := terms.JointServiceNames()
 				return cmp.Or(terms.ServiceNames(), limit), cmp.Or(joint, limit)
 			}
 			s := terms.Share(limit, caps[of])
-			if of == core.LimitGroups || of == core.LimitServicePorts { // the cap on apps only ever raises these
+			if of == marathontypes.LimitGroups || of == marathontypes.LimitServicePorts { // the cap on apps only ever raises these
 				s.Own = max(s.Own, k.Apps)
 			}
 			return s.Own, s.All
@@ -152,7 +152,7 @@ func subjects(fields map[string]any) (ids []string) {
 			}
 		case *spec.App:
 			ids = append(ids, v.ID)
-		case []core.Step:
+		case []marathontypes.Step:
 			for _, step := range v {
 				for _, a := range step.Actions {
 					ids = append(ids, a.App+a.Pod)

@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -114,7 +114,7 @@ func (d *disruption) canServe(task *offer.Task, runs time.Duration) bool {
 
 func (d *disruption) nextProcess() observed {
 	d.began++
-	cfg := marathon.Config{Store: d.store, Core: core.Config{Seed: uint64(d.began)}, Probe: func(p marathon.Probe, done func(marathon.Probed)) {
+	cfg := marathon.Config{Store: d.store, Core: marathontypes.Config{Seed: uint64(d.began)}, Probe: func(p marathon.Probe, done func(marathon.Probed)) {
 		result := marathon.Probed{Status: 503}
 		for _, x := range d.f.Processes() {
 			if string(x.Task.ID) == p.Instance && x.Ended.IsZero() && (d.plant == trustsProbes || d.canServe(x.Task, d.c.Now().Sub(x.Began))) {

@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 )
@@ -52,7 +52,7 @@ func (s *checkedService) nextProcess() *marathon.Marathon {
 	}
 
 	var err error
-	s.m, err = marathon.New(marathon.Config{Store: s.store, Core: core.Config{Seed: uint64(s.began)}, Probe: probe})
+	s.m, err = marathon.New(marathon.Config{Store: s.store, Core: marathontypes.Config{Seed: uint64(s.began)}, Probe: probe})
 	require.NoError(s.t, err)
 	return s.m
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 )
 
@@ -20,7 +20,7 @@ func TestHandover_ToAStandbyThatReachesTheSlaves(t *testing.T) {
 	var cutOff [2]bool
 	for i := range both {
 		cfg := framework.Config{Name: "marathon", StandBy: true}
-		m, err := marathon.New(marathon.Config{Framework: cfg, Store: store.InCluster(), Core: core.Config{Seed: uint64(i + 1)},
+		m, err := marathon.New(marathon.Config{Framework: cfg, Store: store.InCluster(), Core: marathontypes.Config{Seed: uint64(i + 1)},
 			Probe: func(_ marathon.Probe, done func(marathon.Probed)) {
 				done(marathon.Probed{OK: !cutOff[i], Unreached: cutOff[i]})
 			}})

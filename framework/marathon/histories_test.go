@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/histories"
 	"github.com/meros-project/meros/offer"
@@ -47,7 +47,7 @@ type database struct {
 
 func (d *database) start() {
 	d.starts++
-	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: d.starts}, Probe: d.probe,
+	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: marathontypes.Config{Seed: d.starts}, Probe: d.probe,
 		Framework: framework.Config{Name: "marathon", Roles: roles, StandBy: true}})
 	require.NoError(d.t, err)
 	d.m, d.restartAt = m, time.Time{}
@@ -74,7 +74,7 @@ func (d *database) Kill(downtime time.Duration) {
 }
 
 // ask repeats a request until its outcome is known.
-func (d *database) ask(verb core.Verb, id, body string) (result marathon.Result, err error) {
+func (d *database) ask(verb marathontypes.Verb, id, body string) (result marathon.Result, err error) {
 	var asked *marathon.Marathon
 	answered := false
 	d.c.Until(10*time.Minute, func() bool {
@@ -94,7 +94,7 @@ func (d *database) ask(verb core.Verb, id, body string) (result marathon.Result,
 	return result, err
 }
 
-func (d *database) define(s histories.Spec) (core.Verb, string) {
+func (d *database) define(s histories.Spec) (marathontypes.Verb, string) {
 	verb, body := marathon.Put, `{"id": "/db", "role": "db", "instances": %d, "cmd": "serve %d", "cpus": 0.1, "mem": 32,
 		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": %d, "onLoss": "wait"}}]}%s}`
 	preference := `, "preferences": [["rack", "IS", %q]]`
@@ -221,9 +221,9 @@ func (d *database) checkBySlave(_ *rand.Rand, task *offer.Task, check *offer.Che
 }
 
 // changeVolume returns nil unless the answer describes a hold.
-func (d *database) changeVolume(action, volume, fields string) *core.Hold {
+func (d *database) changeVolume(action, volume, fields string) *marathontypes.Hold {
 	body := fmt.Sprintf(`{"action": %q, "id": %q, "token": "t"%s}`, action, strings.TrimSuffix(volume, ".0"), fields)
-	result, _ := d.ask(core.ChangeVolumes, "/db", body)
+	result, _ := d.ask(marathontypes.ChangeVolumes, "/db", body)
 	return result.Hold
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/access"
@@ -59,7 +59,7 @@ func (c *call) groups(path string) *spec.Error {
 		result, err := c.withBody(Request{Do: PutGroup, ID: id, DryRun: dry, Replace: !partial})
 		if err == nil && dry {
 			if result.Steps == nil {
-				result.Steps = []core.Step{}
+				result.Steps = []marathontypes.Step{}
 			}
 			answer := map[string]any{"steps": result.Steps}
 			if len(result.Destroyed) > 0 && !c.hidesExtensions {
@@ -142,7 +142,7 @@ func keep(g *marathoncore.Group, embed []string) {
 		return slices.ContainsFunc(embed, func(e string) bool { return strings.HasPrefix(e, "group."+what) })
 	}
 	if !wants("apps") {
-		g.Apps = []core.App{}
+		g.Apps = []marathontypes.App{}
 	}
 	if !wants("pods") {
 		g.Pods = []any{}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
@@ -33,13 +33,13 @@ func (c *call) volumes(rest string) *spec.Error {
 	if err != nil {
 		return err
 	}
-	result, err := c.withBody(Request{Do: core.ChangeVolumes, ID: id})
+	result, err := c.withBody(Request{Do: marathontypes.ChangeVolumes, ID: id})
 	if err != nil {
 		return err
 	}
 	hold := result.Hold
 	if hold == nil {
-		hold = &core.Hold{}
+		hold = &marathontypes.Hold{}
 	}
 	if hold.Target != "" && hold.TargetSlave == "" {
 		w, _ := c.l.launcher.Explain(offer.TaskID(hold.Target))

@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
@@ -35,42 +35,42 @@ import (
 // Requests, results and views of the state.
 type (
 	// Request is a change that a client asks for.
-	Request = core.Request
+	Request = marathontypes.Request
 	// Result is the outcome of a Request.
-	Result = core.Result
+	Result = marathontypes.Result
 	// Probe is a health or readiness check of an instance.
-	Probe = core.Probe
+	Probe = marathontypes.Probe
 	// Probed is the outcome of a Probe. Instance, Check and Recheck are filled in.
-	Probed = core.Probed
+	Probed = marathontypes.Probed
 	// App is an app's definition and current state.
-	App = core.App
+	App = marathontypes.App
 	// Task is an instance.
-	Task = core.Task
+	Task = marathontypes.Task
 	// Deployment is a change in progress.
-	Deployment = core.Deployment
+	Deployment = marathontypes.Deployment
 	// Error is a failed request: an HTTP status, and the problem with each field.
 	Error = spec.Error
 )
 
 // The verbs of a Request. Apps, groups and pods each have their own.
 const (
-	Create        = core.Create
-	Put           = core.Put
-	Patch         = core.Patch
-	PutAll        = core.PutAll
-	PatchAll      = core.PatchAll
-	Delete        = core.Delete
-	Restart       = core.Restart
-	KillInstances = core.KillInstances
-	Cancel        = core.Cancel
-	Forgive       = core.Forgive
-	CreateGroup   = core.CreateGroup
-	PutGroup      = core.PutGroup
-	PatchGroup    = core.PatchGroup
-	DeleteGroup   = core.DeleteGroup
-	CreatePod     = core.CreatePod
-	PutPod        = core.PutPod
-	DeletePod     = core.DeletePod
+	Create        = marathontypes.Create
+	Put           = marathontypes.Put
+	Patch         = marathontypes.Patch
+	PutAll        = marathontypes.PutAll
+	PatchAll      = marathontypes.PatchAll
+	Delete        = marathontypes.Delete
+	Restart       = marathontypes.Restart
+	KillInstances = marathontypes.KillInstances
+	Cancel        = marathontypes.Cancel
+	Forgive       = marathontypes.Forgive
+	CreateGroup   = marathontypes.CreateGroup
+	PutGroup      = marathontypes.PutGroup
+	PatchGroup    = marathontypes.PatchGroup
+	DeleteGroup   = marathontypes.DeleteGroup
+	CreatePod     = marathontypes.CreatePod
+	PutPod        = marathontypes.PutPod
+	DeletePod     = marathontypes.DeletePod
 )
 
 // A Marathon keeps apps running while it is the leader. It is a framework.Scheduler, but programs
@@ -317,11 +317,11 @@ func (m *Marathon) whyNotLeading() error {
 
 // guardAuthorize keeps a request's Authorize from changing the core's definitions, and from exiting
 // the goroutine that runs the core.
-func (r *reign) guardAuthorize(authorize func(core.Claim) *spec.Error) func(core.Claim) *spec.Error {
+func (r *reign) guardAuthorize(authorize func(marathontypes.Claim) *spec.Error) func(marathontypes.Claim) *spec.Error {
 	if authorize == nil {
 		return nil
 	}
-	return func(c core.Claim) *spec.Error {
+	return func(c marathontypes.Claim) *spec.Error {
 		c.Definition, c.Grown, c.Previous = cloneSpec(c.Definition), cloneSpec(c.Grown), cloneSpec(c.Previous)
 		refusal, exit := goexit.Guard(r.term.Fail, func() (*spec.Error, error) { return authorize(c), nil })
 		if exit != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -106,7 +106,7 @@ func (s *service) deployed(id string, n int) bool {
 }
 
 func (s *service) putPod(fields string) {
-	_, err := s.ask(marathon.Request{Do: core.CreatePod, Body: []byte(`{"id": "/web", ` + fields + ` "containers": [
+	_, err := s.ask(marathon.Request{Do: marathontypes.CreatePod, Body: []byte(`{"id": "/web", ` + fields + ` "containers": [
 		{"name": "a", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "serve"}}},
 		{"name": "b", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "help"}}}]}`)})
 	require.NoError(s.t, err)
@@ -169,7 +169,7 @@ func TestPriority_PreemptsOnlyIfAskedTo(t *testing.T) {
 	s.c.Until(time.Minute, func() bool { return len(s.f.Processes()) == 3 })
 	require.True(t, slices.ContainsFunc(s.f.Processes(), func(p frameworktest.Process) bool { return p.Task.DiskIO.IOPS == 100 }))
 
-	_, err := s.ask(marathon.Request{Do: core.Put, ID: "/bad", Body: []byte(`{"id": "/bad", "cmd": "x", "priority": 1000001, "diskIO": {"iops": 1}}`)})
+	_, err := s.ask(marathon.Request{Do: marathontypes.Put, ID: "/bad", Body: []byte(`{"id": "/bad", "cmd": "x", "priority": 1000001, "diskIO": {"iops": 1}}`)})
 	require.ErrorContains(t, err, "/priority")
 	require.ErrorContains(t, err, "disk iops 1")
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -61,7 +61,7 @@ func serve(t *testing.T, cfg frameworktest.Config) *service {
 // next is a process that has just started.
 func (s *service) next() *marathon.Marathon {
 	s.began++
-	m, err := marathon.New(marathon.Config{Store: s.store, Framework: framework.Config{Roles: roles}, Core: core.Config{Seed: uint64(s.began)}, Probe: func(p marathon.Probe, done func(marathon.Probed)) {
+	m, err := marathon.New(marathon.Config{Store: s.store, Framework: framework.Config{Roles: roles}, Core: marathontypes.Config{Seed: uint64(s.began)}, Probe: func(p marathon.Probe, done func(marathon.Probed)) {
 		if s.failing || p.Path == "/broken" {
 			done(marathon.Probed{Status: 500, Cause: "status 500"})
 			return
@@ -147,7 +147,7 @@ func TestAnInstanceThatWasReplacedDoesNotTellWhatItRemembers(t *testing.T) {
 	var both [2]*service
 	for i := range both {
 		cfg := framework.Config{Name: "marathon", StandBy: true}
-		m, err := marathon.New(marathon.Config{Framework: cfg, Store: store.InCluster(), Core: core.Config{Seed: uint64(i + 1)}})
+		m, err := marathon.New(marathon.Config{Framework: cfg, Store: store.InCluster(), Core: marathontypes.Config{Seed: uint64(i + 1)}})
 		require.NoError(t, err)
 		both[i], nodes[i] = &service{t: t, c: cluster, m: m}, cluster.Start(cfg, m)
 		cluster.Until(time.Minute, both[0].leads)

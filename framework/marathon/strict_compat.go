@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
@@ -95,7 +95,7 @@ func guardHiddenSettings(r *Request) {
 		return
 	}
 	authorize := r.Authorize
-	r.Authorize = func(claim core.Claim) *spec.Error {
+	r.Authorize = func(claim marathontypes.Claim) *spec.Error {
 		if err := authorize(claim); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 )
 
@@ -75,9 +75,9 @@ func TestStrictCompat_LeavesOnlyMarathonsKeys(t *testing.T) {
 	}
 
 	var answers struct {
-		App        core.App               `json:"app"`
-		Pod        marathoncore.PodStatus `json:"pod"`
-		Deployment core.Deployment        `json:"deployment"`
+		App        marathontypes.App        `json:"app"`
+		Pod        marathoncore.PodStatus   `json:"pod"`
+		Deployment marathontypes.Deployment `json:"deployment"`
 	}
 	setEveryField(reflect.ValueOf(&answers).Elem())
 	_, err = json.Marshal(answers)

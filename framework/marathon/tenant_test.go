@@ -13,7 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -207,7 +207,7 @@ func TestTenant_PolicyBoundsServices(t *testing.T) {
 		terms, err := access.TermsOf(checkerFor(t, name).Context(t.Context(), access.Principal{Name: name}, "", ""))
 		require.NoError(t, err)
 		tenant := marathon.TenantOf(terms)
-		_, joint := tenant.Share(core.LimitServiceNames, 10_000)
+		_, joint := tenant.Share(marathontypes.LimitServiceNames, 10_000)
 		require.Equal(t, want, []int{tenant.LowestPort, joint}, name)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/bbolt"
 
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
@@ -65,13 +65,13 @@ func TestAFileThatIsNoneOrIsDamagedIsRefused(t *testing.T) {
 	_, err = store.Put(t.Context(), s, "a", []byte("1"), store.Any)
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
-	change := func(path string, f func(tx *bolt.Tx) error) {
-		db, err := bolt.Open(path, 0o600, nil)
+	change := func(path string, f func(tx *bbolt.Tx) error) {
+		db, err := bbolt.Open(path, 0o600, nil)
 		require.NoError(t, err)
 		require.NoError(t, db.Update(f))
 		require.NoError(t, db.Close())
 	}
-	change(path, func(tx *bolt.Tx) error {
+	change(path, func(tx *bbolt.Tx) error {
 		v := append([]byte(nil), tx.Bucket([]byte("entries")).Get([]byte("a"))...)
 		v[len(v)-1] ^= 1
 		return tx.Bucket([]byte("entries")).Put([]byte("a"), v)
@@ -80,7 +80,7 @@ func TestAFileThatIsNoneOrIsDamagedIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, `key "a" is damaged: its checksum does not match`)
 
 	other := filepath.Join(t.TempDir(), "other.db")
-	change(other, func(tx *bolt.Tx) error {
+	change(other, func(tx *bbolt.Tx) error {
 		_, err := tx.CreateBucket([]byte("pictures"))
 		return err
 	})

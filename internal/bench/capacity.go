@@ -6,7 +6,7 @@ import (
 	"flag"
 	"time"
 
-	queue "github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/memcluster"
 )
 
@@ -33,7 +33,7 @@ type capacityParts struct {
 }
 
 func (o *capacityParts) run(ctx context.Context, r *report) error {
-	err := errors.Join(atLeast("workflows", o.workflows, 1), within("ended", o.ended, 1, queue.DefaultKeepCount/3),
+	err := errors.Join(atLeast("workflows", o.workflows, 1), within("ended", o.ended, 1, launcher.DefaultKeepCount/3),
 		within("minutes", o.minutes, 1, 20), atLeast("cgroup", o.cgroup, 0))
 	if err != nil {
 		return err

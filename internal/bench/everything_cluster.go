@@ -17,10 +17,10 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/controller"
-	queue "github.com/meros-project/meros/framework/launcher"
-	launchercore "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon"
-	marathoncore "github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/masterhttp"
@@ -161,7 +161,7 @@ func (w *everything) configFor(role string) framework.Config {
 
 func (w *everything) startMarathon(ctx context.Context) error {
 	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Framework: w.configFor("shop"), Logger: w.report.logger(),
-		Core: marathoncore.Config{MaxDeployments: 10_000}})
+		Core: marathontypes.Config{MaxDeployments: 10_000}})
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (w *everything) startController(ctx context.Context) error {
 		}
 		for i := range o.Spec {
 			if _, exists := p.Task(strconv.Itoa(i)); !exists {
-				p.Start(strconv.Itoa(i), "", queue.Task{Task: offer.Task{Endless: true, Resources: resource.Must("cpus:1;mem:32"),
+				p.Start(strconv.Itoa(i), "", launcher.Task{Task: offer.Task{Endless: true, Resources: resource.Must("cpus:1;mem:32"),
 					Command: &offer.Command{Shell: true, Value: "serve"}}})
 			}
 		}
@@ -227,7 +227,7 @@ func (w *everything) startChronos(ctx context.Context) error {
 
 // startQueue submits a job a second for each 500 slaves.
 func (w *everything) startQueue(ctx context.Context) error {
-	jobs, err := queue.New(queue.Config{Store: store.InCluster(), Core: launchercore.Config{Roles: []string{"batch"}}})
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), Core: core.Config{Roles: []string{"batch"}}})
 	if err != nil {
 		return err
 	}
@@ -235,9 +235,9 @@ func (w *everything) startQueue(ctx context.Context) error {
 		return jobs.Serve(ctx, service.Env{Store: store.InCluster(), Framework: w.configFor("batch")})
 	})
 	submit := func() error {
-		var batch []queue.Task
+		var batch []launcher.Task
 		for range max(w.slaves/500, 1) {
-			batch = append(batch, queue.Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("job-", w.jobs.Add(1))),
+			batch = append(batch, launcher.Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("job-", w.jobs.Add(1))),
 				Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Shell: true, Value: "true"}}})
 		}
 		return jobs.Enqueue(ctx, batch...)

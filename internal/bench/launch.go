@@ -184,7 +184,7 @@ func (o *launchOptions) once(ctx context.Context, via network, logger *slog.Logg
 		return out, err
 	}
 	defer func() { err = errors.Join(err, w.stop()) }()
-	l := &launcher{o: *o, resources: resource.Must("cpus:1;mem:32"), states: make([]offer.State, o.tasks), complete: make(chan struct{}), failed: make(chan error, 1)}
+	l := &launchScheduler{o: *o, resources: resource.Must("cpus:1;mem:32"), states: make([]offer.State, o.tasks), complete: make(chan struct{}), failed: make(chan error, 1)}
 	for i := range l.states {
 		l.states[i] = offer.Unknown // not launched
 	}
@@ -212,9 +212,9 @@ func (o *launchOptions) once(ctx context.Context, via network, logger *slog.Logg
 	return launchResult{tasks: o.tasks, wall: wall, cpu: cpu, writes: via.writes.Load()}, nil
 }
 
-// A launcher is a scheduler that launches tasks on whatever it is offered until all are launched. It holds the offers of the beginning back
+// A launchScheduler is a scheduler that launches tasks on whatever it is offered until all are launched. It holds the offers of the beginning back
 // until every slave has made one.
-type launcher struct {
+type launchScheduler struct {
 	o         launchOptions
 	resources resource.Resources
 	complete  chan struct{}
@@ -229,17 +229,17 @@ type launcher struct {
 	states   []offer.State
 }
 
-func (l *launcher) String() string {
+func (l *launchScheduler) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fmt.Sprintf("%d of %d tasks launched, %d finished", l.launched, len(l.states), l.finished)
 }
 
 // Subscribed implements framework.Scheduler.
-func (l *launcher) Subscribed(context.Context, *framework.Session) error { return nil }
+func (l *launchScheduler) Subscribed(context.Context, *framework.Session) error { return nil }
 
 // Offers implements framework.Scheduler.
-func (l *launcher) Offers(_ context.Context, s *framework.Session, offers []offer.Offer) error {
+func (l *launchScheduler) Offers(_ context.Context, s *framework.Session, offers []offer.Offer) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.began.IsZero() {
@@ -275,7 +275,7 @@ func (l *launcher) Offers(_ context.Context, s *framework.Session, offers []offe
 func taskID(n int) offer.TaskID { return offer.TaskID("t-" + strconv.Itoa(10_000_000+n)) }
 
 // Status implements framework.Scheduler.
-func (l *launcher) Status(_ context.Context, _ *framework.Session, st offer.Status) error {
+func (l *launchScheduler) Status(_ context.Context, _ *framework.Session, st offer.Status) error {
 	number, ok := strings.CutPrefix(string(st.TaskID), "t-")
 	n, err := strconv.Atoi(number)
 	n -= 10_000_000

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros"
-	queue "github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/offer"
@@ -266,7 +266,7 @@ func (o *payloadOptions) measureOptions(n *queueNode, r *report) error {
 
 func (o *payloadOptions) measureSleepers(n *queueNode, r *report) error {
 	for i := range o.sleepers {
-		err := n.jobs.Enqueue(n.ctx, queue.Task{Task: offer.Task{ID: offer.TaskID(strconv.Itoa(i)), Resources: resource.Must("cpus:0.001;mem:1"),
+		err := n.jobs.Enqueue(n.ctx, launcher.Task{Task: offer.Task{ID: offer.TaskID(strconv.Itoa(i)), Resources: resource.Must("cpus:0.001;mem:1"),
 			Limits: tinyCall().Limits, Command: &offer.Command{Value: "exec sleep 3600", Shell: true}}})
 		if err != nil {
 			return err

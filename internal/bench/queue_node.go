@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros"
-	queue "github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -16,7 +16,7 @@ import (
 // A queueNode is a node with a durable launcher and its state in a directory.
 type queueNode struct {
 	node    *meros.Node
-	jobs    *queue.Launcher
+	jobs    *launcher.Launcher
 	ctx     context.Context // ends if the node fails
 	stop    func()
 	address string
@@ -40,7 +40,7 @@ func startQueueNode(ctx context.Context, r *report, dir, address string, withSla
 	if err != nil {
 		return nil, err
 	}
-	jobs, err := queue.New(queue.Config{Store: store.InCluster()})
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	if err != nil {
 		return nil, err
 	}

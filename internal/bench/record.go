@@ -180,7 +180,7 @@ func (o *recordOptions) start(ctx context.Context, r *report, record bool) (_ *r
 func (c *recordCluster) round(ctx context.Context, o *recordOptions, r *report) (time.Duration, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("no result in a minute"))
 	defer cancel()
-	l := &launcher{o: launchOptions{tasks: o.tasks, slaves: o.slaves, parallel: o.parallel}, resources: resource.Must("cpus:1;mem:32"),
+	l := &launchScheduler{o: launchOptions{tasks: o.tasks, slaves: o.slaves, parallel: o.parallel}, resources: resource.Must("cpus:1;mem:32"),
 		states: make([]offer.State, o.tasks), complete: make(chan struct{}), failed: make(chan error, 1)}
 	for i := range l.states {
 		l.states[i] = offer.Unknown

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	queue "github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 )
@@ -40,7 +40,7 @@ func BenchmarkWatchedBurst(b *testing.B) {
 // shortCallsInBurst returns how many short calls end in each second of the burst.
 func shortCallsInBurst(b *testing.B, n *queueNode, watched bool) float64 {
 	const shortCalls, largeCalls = 3000, 1000
-	short := addition.With(task.Options{Warm: true}).LimitBy(func(operands) string { return "short" }, queue.Limit{Running: 1})
+	short := addition.With(task.Options{Warm: true}).LimitBy(func(operands) string { return "short" }, launcher.Limit{Running: 1})
 	require.NoError(b, n.jobs.PauseName(n.ctx, carry.Name()))
 	require.NoError(b, n.jobs.PauseName(n.ctx, short.Name()))
 	for i := range shortCalls {
@@ -75,7 +75,7 @@ func shortCallsInBurst(b *testing.B, n *queueNode, watched bool) float64 {
 	noise := make([]byte, 75_000)
 	_, _ = rand.Read(noise)
 	in := cargo{Text: base64.StdEncoding.EncodeToString(noise)}
-	tasks := make([]queue.Task, largeCalls)
+	tasks := make([]launcher.Task, largeCalls)
 	for i := range tasks {
 		tasks[i], err = carryMany.Task(strconv.Itoa(i), in)
 		require.NoError(b, err)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/internal/inlinecall"
@@ -77,7 +77,7 @@ type harness struct {
 
 // A change is a request, or else a deploy.
 type change struct {
-	core.Request
+	controllercore.Request
 	deploy *seam.Parts
 }
 
@@ -144,13 +144,13 @@ func partsOf[S, T any](t testing.TB, kind controller.Kind[S, T], cfg controller.
 // of Trouble it returns at once; changes keep their order. A refusal fails the test.
 func (c *Cluster[Spec, Status]) Apply(name string, spec Spec) {
 	c.t.Helper()
-	c.request(core.Request{Verb: core.Apply, Name: name, Spec: encode(c.t, &spec)})
+	c.request(controllercore.Request{Verb: controllercore.Apply, Name: name, Spec: encode(c.t, &spec)})
 }
 
 // ApplyWith is Apply with labels or conditions.
 func (c *Cluster[Spec, Status]) ApplyWith(name string, spec Spec, options controller.ApplyOptions) {
 	c.t.Helper()
-	c.request(core.Request{Verb: core.Apply, Name: name, Spec: encode(c.t, &spec),
+	c.request(controllercore.Request{Verb: controllercore.Apply, Name: name, Spec: encode(c.t, &spec),
 		Labels: maps.Clone(options.Labels), Generation: options.Generation, UID: options.UID})
 }
 
@@ -158,23 +158,23 @@ func (c *Cluster[Spec, Status]) ApplyWith(name string, spec Spec, options contro
 // which does not run here.
 func (c *Cluster[Spec, Status]) Set(name string, value controller.Input, to any) {
 	c.t.Helper()
-	c.request(core.Request{Verb: core.SetValue, Name: name, Input: value.Name(), Payload: encode(c.t, to)})
+	c.request(controllercore.Request{Verb: controllercore.SetValue, Name: name, Input: value.Name(), Payload: encode(c.t, to)})
 }
 
 // Send gives an object a [controller.Event], and waits as Apply does. An empty ID stands for a new one.
 func (c *Cluster[Spec, Status]) Send(name string, event controller.Input, id string, payload any) {
 	c.t.Helper()
 	id = cmp.Or(id, "event-"+strconv.Itoa(c.serial))
-	c.request(core.Request{Verb: core.SendEvent, Name: name, Input: event.Name(), EventID: id, Payload: encode(c.t, payload)})
+	c.request(controllercore.Request{Verb: controllercore.SendEvent, Name: name, Input: event.Name(), EventID: id, Payload: encode(c.t, payload)})
 }
 
 // Delete begins the deletion of an object, if it exists, and waits as Apply does.
 func (c *Cluster[Spec, Status]) Delete(name string, options controller.DeleteOptions) {
 	c.t.Helper()
-	c.request(core.Request{Verb: core.Delete, Name: name, Wipe: options.Wipe, Force: options.Force})
+	c.request(controllercore.Request{Verb: controllercore.Delete, Name: name, Wipe: options.Wipe, Force: options.Force})
 }
 
-func (c *harness) request(q core.Request) {
+func (c *harness) request(q controllercore.Request) {
 	c.t.Helper()
 	c.serial++
 	q.ID = strconv.Itoa(c.serial)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 )
 
 // deployGap is the least time for which two builds run side by side.
@@ -45,10 +45,10 @@ func (c *harness) beginDeploy() {
 }
 
 // nextRequest returns the one to send now. A spec waits until its own build leads.
-func (c *harness) nextRequest() (core.Request, bool) {
+func (c *harness) nextRequest() (controllercore.Request, bool) {
 	if len(c.requests) == 0 || c.requests[0].deploy != nil {
-		return core.Request{}, false
+		return controllercore.Request{}, false
 	}
 	q := c.requests[0].Request
-	return q, !c.deploying || q.Verb != core.Apply
+	return q, !c.deploying || q.Verb != controllercore.Apply
 }

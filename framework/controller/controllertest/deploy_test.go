@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/controller"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
 )
 
@@ -63,7 +63,7 @@ func TestDeploy_ThereAndBack(t *testing.T) {
 func TestDeploy_HigherVersionLeadsAndDropsFields(t *testing.T) {
 	Run(t, billing(0), Config{Cluster: frameworktest.Config{Seeds: 3}}, func(old *Cluster[int, billed]) {
 		old.Apply("a", 0)
-		var midway core.Input
+		var midway controllercore.Input
 		old.After(deployGap, func() { midway, _ = old.input("a") })
 		c := Deploy(old, summing(1))
 		require.Equal(t, 1, midway.Version, "the old instance has yielded")

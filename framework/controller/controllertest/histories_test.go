@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/histories"
@@ -89,7 +89,7 @@ func (s shards) Kill(d time.Duration) { s.c.KillControllers(d) }
 func (s shards) GiveUp(volume string) { s.c.Fatalf("a controller cannot give up %s", volume) }
 
 func (s shards) Adopt(volume string) {
-	s.c.request(core.Request{Verb: core.Adopt, Name: "db", Volumes: strings.TrimSuffix(volume, ".0")})
+	s.c.request(controllercore.Request{Verb: controllercore.Adopt, Name: "db", Volumes: strings.TrimSuffix(volume, ".0")})
 }
 
 func (s shards) State() (defined, steady bool) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
-	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/base/jsonvalue"
@@ -45,8 +45,8 @@ func (c *Cluster[Spec, Status]) Tasks(name string) (tasks []controller.Task) {
 	return tasks
 }
 
-func (c *harness) input(name string) (in core.Input, exists bool) {
-	c.leader.View(func(state *core.Core) { in, exists = state.Input(name) })
+func (c *harness) input(name string) (in controllercore.Input, exists bool) {
+	c.leader.View(func(state *controllercore.Core) { in, exists = state.Input(name) })
 	return in, exists
 }
 
@@ -80,7 +80,7 @@ func (c *harness) describe() string {
 	const most = 20
 	var names []string
 	if c.leader != nil {
-		c.leader.View(func(state *core.Core) { names = state.Names() })
+		c.leader.View(func(state *controllercore.Core) { names = state.Names() })
 	}
 	var b strings.Builder
 	for _, name := range names[:min(len(names), most)] {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -68,10 +69,10 @@ func (c *Core) handleStatus(st *offer.Status) {
 	if u.phase == placed && c.allHaveStatus(u) {
 		u.reconcileAt = time.Time{}
 	}
-	if st.State == offer.Unknown && u.reconcileAt.IsZero() && m.unreachableTimeout(c) == Wait {
+	if st.State == offer.Unknown && u.reconcileAt.IsZero() && m.unreachableTimeout(c) == core.Wait {
 		u.reconcileAt = c.now.Add(c.cfg.Silence) // nobody else would learn that an operator has given up its slave
 	}
-	o := m.outcome(Changed)
+	o := m.outcome(core.Changed)
 	o.Status = *st
 	c.emitOutcome(o)
 	c.setTimer(u)
@@ -137,7 +138,7 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 		}
 	}
 	if rest > 0 {
-		o := m.outcome(Changed)
+		o := m.outcome(core.Changed)
 		o.Status = status
 		c.emitOutcome(o)
 		c.setTimer(u)
@@ -152,9 +153,9 @@ func (c *Core) endAttempt(u *unit) {
 	again, until, why := c.decideRetry(u)
 	cause := u.cause
 	u.cause, u.killAt, u.reconcileAt = nil, time.Time{}, time.Time{}
-	kind := Ended
+	kind := core.Ended
 	if again {
-		kind = Retrying
+		kind = core.Retrying
 	}
 	for _, m := range u.members {
 		o := m.outcome(kind)

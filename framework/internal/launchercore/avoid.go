@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
@@ -26,7 +27,7 @@ const (
 
 // A slaveRecord is the failures on a slave since its last success.
 type slaveRecord struct {
-	Avoided
+	core.Avoided
 	last    time.Time     // of the last failure or strike
 	example string        // the last failure
 	strikes int           // tasks that then succeeded elsewhere
@@ -53,8 +54,8 @@ func (c *Core) forgetIdleSlaves() {
 }
 
 // Avoided returns the slaves that are avoided now, the worst first.
-func (c *Core) Avoided() []Avoided {
-	var out []Avoided
+func (c *Core) Avoided() []core.Avoided {
+	var out []core.Avoided
 	for _, r := range c.avoided {
 		out = append(out, r.Avoided)
 	}
@@ -73,7 +74,7 @@ func (c *Core) recordSlaveFailure(m *member) {
 		if len(c.records) >= maxRecords {
 			maps.DeleteFunc(c.records, func(_ offer.SlaveID, r *slaveRecord) bool { return !r.Until.After(c.now) })
 		}
-		r = &slaveRecord{Avoided: Avoided{Slave: id, Hostname: m.at.Hostname, Since: c.now}, evidence: c.outcomes.begin(id, c.now)}
+		r = &slaveRecord{Avoided: core.Avoided{Slave: id, Hostname: m.at.Hostname, Since: c.now}, evidence: c.outcomes.begin(id, c.now)}
 		c.records[id] = r
 	}
 	r.evidence.own.failures++

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -17,7 +18,7 @@ import (
 // blamedSlaves runs 40 rounds on four slaves that each take so many calls at once, and returns those
 // that were ever avoided or suspected. New calls come every fourth round if burst is set.
 func blamedSlaves(t *testing.T, atOnce int, burst bool, fails func(slave offer.SlaveID, round int) bool) []offer.SlaveID {
-	c, err := New(Config{Gather: -1, Retry: Retry{Failures: 10, First: time.Millisecond}})
+	c, err := New(core.Config{Gather: -1, Retry: core.Retry{Failures: 10, First: time.Millisecond}})
 	require.NoError(t, err)
 	now, blamed, calls := time.Unix(1e9, 0), map[offer.SlaveID]bool{}, 0
 	var running []offer.Status
@@ -25,7 +26,7 @@ func blamedSlaves(t *testing.T, atOnce int, burst bool, fails func(slave offer.S
 		for _, e := range c.Step(now, ev, nil) {
 			switch e := e.(type) {
 			case Tell:
-				if slave := e.Outcome.Placed.Slave; e.Outcome.Kind == Launching {
+				if slave := e.Outcome.Placed.Slave; e.Outcome.Kind == core.Launching {
 					running = append(running, offer.Status{TaskID: e.Outcome.Placed.Task, SlaveID: slave, State: offer.Finished})
 				}
 			case Avoiding:
@@ -39,7 +40,7 @@ func blamedSlaves(t *testing.T, atOnce int, burst bool, fails func(slave offer.S
 	for round := range 40 {
 		for i := 0; i < 3*atOnce && (!burst || round%4 == 0); i++ {
 			calls++
-			step(Submitted{Task: Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", calls)), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "x"}}}})
+			step(Submitted{Task: core.Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", calls)), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "x"}}}})
 		}
 		var offers []offer.Offer
 		for i := range 4 {
@@ -86,7 +87,7 @@ func TestBlame_FindsBrokenSlavesInASharedOutage(t *testing.T) {
 }
 
 func TestBlame_ForgetsSlavesThatHaveLeft(t *testing.T) {
-	c, err := New(Config{})
+	c, err := New(core.Config{})
 	require.NoError(t, err)
 	now := time.Unix(1e9, 0)
 	for slave, age := range map[offer.SlaveID]time.Duration{"left": time.Hour, "recent": time.Minute} {

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func validateBorrow(t *Task, path string, cfg Config, scope taskcheck.Scope) error {
+func validateBorrow(t *core.Task, path string, cfg core.Config, scope taskcheck.Scope) error {
 	if !t.Borrow || scope == taskcheck.Stored {
 		return nil
 	}
@@ -22,7 +23,7 @@ func validateBorrow(t *Task, path string, cfg Config, scope taskcheck.Scope) err
 }
 
 // keepsFromBorrowing completes the words "a task" with what rules out borrowing, or returns "".
-func keepsFromBorrowing(t *Task, retry *Retry) string {
+func keepsFromBorrowing(t *core.Task, retry *core.Retry) string {
 	run := &t.Task
 	special := func(r resource.Resource) bool {
 		return r.Reserved() || !isPlain(&r) || !slices.Contains(dimNames[:dimGPUs], r.Name)
@@ -48,7 +49,7 @@ func keepsFromBorrowing(t *Task, retry *Retry) string {
 		return "of a custom executor"
 	case run.Executor != nil && len(run.Executor.ID) > maxWorkerID:
 		return "whose worker has so long an ID"
-	case retry.Losses == Never && t.Lineage == "":
+	case retry.Losses == core.Never && t.Lineage == "":
 		return "that may not be repeated"
 	}
 	return ""
@@ -57,20 +58,20 @@ func keepsFromBorrowing(t *Task, retry *Retry) string {
 // mayBorrow reports whether the unit's next attempt may run on a loan.
 func (u *unit) mayBorrow() bool {
 	t := u.first.task
-	return t.Borrow && !u.group && u.evictions < MaxEvictions && keepsFromBorrowing(t, &u.retry) == ""
+	return t.Borrow && !u.group && u.evictions < core.MaxEvictions && keepsFromBorrowing(t, &u.retry) == ""
 }
 
 // countEviction counts the end of an attempt that has lost work to preemption.
 func (u *unit) countEviction() {
 	if m := u.cause; m != nil && m.ran && Preempted(*m.status) {
-		u.evictions = min(u.evictions+1, MaxEvictions)
+		u.evictions = min(u.evictions+1, core.MaxEvictions)
 	}
 }
 
 // whyFirm returns what the explanation of a waiting unit says about borrowing. The master says why one that
 // may borrow does not.
 func (u *unit) whyFirm() string {
-	if u.first.task.Borrow && u.evictions >= MaxEvictions {
+	if u.first.task.Borrow && u.evictions >= core.MaxEvictions {
 		return "; it was preempted twice, and no longer borrows"
 	}
 	return ""

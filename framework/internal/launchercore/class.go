@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -14,7 +15,7 @@ type class struct {
 	key    string
 	refs   int
 	role   string
-	policy Policy
+	policy core.Policy
 	set    *set
 	rules  []*rule
 	widens bool // a placement can make another slot acceptable (GROUP_BY)
@@ -103,7 +104,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 }
 
 // retainRule returns a valid constraint compiled. Release it with releaseRules.
-func (c *Core) retainRule(con Constraint) *rule {
+func (c *Core) retainRule(con core.Constraint) *rule {
 	r := c.rules[con]
 	if r == nil {
 		var err error
@@ -136,7 +137,7 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	b = binary.AppendUvarint(b, uint64(t.Ports))
 	needs := slaveNeeds(t)
 	b = text(text(binary.AppendUvarint(b, uint64(needs.Abilities)), needs.User), needs.Runner)
-	for _, list := range [...][]Constraint{t.Constraints, t.Preferences} {
+	for _, list := range [...][]core.Constraint{t.Constraints, t.Preferences} {
 		b = binary.AppendUvarint(b, uint64(len(list)))
 		for _, con := range list {
 			b = text(text(append(b, byte(con.Op)), con.Field), con.Value)

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // ValidateConfig reports the first field with a value that is not allowed.
-func ValidateConfig(cfg Config) error {
+func ValidateConfig(cfg core.Config) error {
 	for i, r := range cfg.Roles {
 		if err := resource.ValidateRole(r); err != nil {
 			return invalidField(fmt.Sprintf("Config.Roles[%d]", i), fielderr.Quote(r), err.Error())
@@ -21,7 +22,7 @@ func ValidateConfig(cfg Config) error {
 			return invalidField(fmt.Sprintf("Config.Roles[%d]", i), fielderr.Quote(r), "must not repeat")
 		}
 	}
-	if cfg.Policy > Pack {
+	if cfg.Policy > core.Pack {
 		return invalidField("Config.Policy", uint8(cfg.Policy), "must be Spread, BestFit or Pack (1 to 3), or 0 for Spread")
 	}
 	if cfg.Retry.MaxMemory != 0 { // admission checks only what a task itself asks for
@@ -59,11 +60,11 @@ func ValidateConfig(cfg Config) error {
 // defaultRoles is shared, because each task's validation needs the defaults. It is never changed.
 var defaultRoles = []string{resource.AnyRole}
 
-func configWithDefaults(cfg Config) Config {
+func configWithDefaults(cfg core.Config) core.Config {
 	if len(cfg.Roles) == 0 {
 		cfg.Roles = defaultRoles
 	}
-	cfg.Policy = cmp.Or(cfg.Policy, Spread)
+	cfg.Policy = cmp.Or(cfg.Policy, core.Spread)
 	cfg.Gather = cmp.Or(cfg.Gather, 10*time.Millisecond)
 	cfg.Hold = cmp.Or(cfg.Hold, 10*time.Second)
 	cfg.Refuse = cmp.Or(cfg.Refuse, 10*time.Second)
@@ -78,12 +79,12 @@ func configWithDefaults(cfg Config) Config {
 	return cfg
 }
 
-func hasRole(cfg *Config, role string) bool {
+func hasRole(cfg *core.Config, role string) bool {
 	return slices.Contains(cfg.Roles, role) || cfg.JoinRoles && resource.ValidateRole(role) == nil
 }
 
 // roleRule says which roles hasRole accepts.
-func roleRule(cfg *Config, role string) string {
+func roleRule(cfg *core.Config, role string) string {
 	if cfg.JoinRoles {
 		return fmt.Sprintf("must be a valid name of a role: %v", resource.ValidateRole(role))
 	}
@@ -91,6 +92,6 @@ func roleRule(cfg *Config, role string) string {
 }
 
 // refuseIfFull returns the refusal for tasks beyond MaxTasks.
-func refuseIfFull(cfg *Config, n int) *offer.Refusal {
+func refuseIfFull(cfg *core.Config, n int) *offer.Refusal {
 	return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: Config.MaxTasks %d: %d more tasks are too many", cfg.MaxTasks, n))
 }

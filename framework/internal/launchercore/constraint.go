@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/slavefield"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
 // A rule is a compiled constraint. Classes with the same constraint share it.
 type rule struct {
-	Constraint
-	key     Constraint // as it was submitted
+	core.Constraint
+	key     core.Constraint // as it was submitted
 	refs    int
 	pattern *offer.Constraints // that the attribute patternSubject matches
 	number  int
@@ -23,22 +24,22 @@ const maxMemo = 4096
 // patternSubject names the attribute in which a rule hands a text to its pattern.
 const patternSubject = "text"
 
-func compileConstraint(c Constraint) (*rule, error) {
+func compileConstraint(c core.Constraint) (*rule, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
 	r := &rule{Constraint: c, key: c}
 	if c.Field == "hostname" {
-		r.Field = FieldHostname
+		r.Field = core.FieldHostname
 	}
 	switch c.Op {
-	case GroupBy, MaxPer:
+	case core.GroupBy, core.MaxPer:
 		r.number, _ = strconv.Atoi(c.Value) // 0 if it is empty
-	case Like, Unlike:
+	case core.Like, core.Unlike:
 		matches := offer.Constraint{Attribute: patternSubject, Op: offer.Matches, Value: c.Value}
 		r.pattern, _ = offer.CompileConstraints([]offer.ConstraintGroup{{matches}}) // validated
 		r.memo = map[string]bool{}
-	case Is:
+	case core.Is:
 		r.Value = slavefield.NormalizeNumber(c.Value)
 	}
 	return r, nil
@@ -46,31 +47,31 @@ func compileConstraint(c Constraint) (*rule, error) {
 
 // dependsOnSet reports whether the rule's result depends on where the set's other tasks are.
 func (r *rule) dependsOnSet() bool {
-	return r.Op == Unique || r.Op == GroupBy || r.Op == MaxPer || r.Op == Cluster && r.Value == ""
+	return r.Op == core.Unique || r.Op == core.GroupBy || r.Op == core.MaxPer || r.Op == core.Cluster && r.Value == ""
 }
 
 // widens reports whether a placement can make a rejected value acceptable.
-func (r *rule) widens() bool { return r.Op == GroupBy }
+func (r *rule) widens() bool { return r.Op == core.GroupBy }
 
 // passes reports whether the rule allows a slave whose field has the value v. n tasks of the set
 // already have that value, and the set has set tasks in all.
 func (r *rule) passes(v value, n int, t *tally, set int) bool {
 	if !v.known {
-		return r.Op == Unlike
+		return r.Op == core.Unlike
 	}
 	switch r.Op {
-	case Unique:
+	case core.Unique:
 		return n == 0
-	case MaxPer:
+	case core.MaxPer:
 		return n < r.number
-	case Cluster:
+	case core.Cluster:
 		if r.Value != "" {
 			return r.acceptsAny(v)
 		}
 		return t.placed == 0 || n > 0
-	case Is, Like:
+	case core.Is, core.Like:
 		return r.acceptsAny(v)
-	case Unlike:
+	case core.Unlike:
 		return !r.match(v.text)
 	}
 	return r.passesGroupBy(n, t, set)
@@ -79,7 +80,7 @@ func (r *rule) passes(v value, n int, t *tally, set int) bool {
 // acceptsAny reports whether the slave has a value that the rule asks for.
 func (r *rule) acceptsAny(v value) bool {
 	for text := range strings.SplitSeq(v.text+v.further, valueSeparator) {
-		if r.Op == Like && r.match(text) || r.Op != Like && text == r.Value {
+		if r.Op == core.Like && r.match(text) || r.Op != core.Like && text == r.Value {
 			return true
 		}
 	}
@@ -126,13 +127,13 @@ const valueSeparator = "\x00"
 func valueOf(field, hostname string, domain offer.Domain, attributes []offer.Attribute) value {
 	text := ""
 	switch field {
-	case FieldHostname:
+	case core.FieldHostname:
 		text = hostname
-	case FieldRegion:
+	case core.FieldRegion:
 		text = domain.Region
-	case FieldZone:
+	case core.FieldZone:
 		text = domain.Zone
-	case FieldCPUs: // offers do not say
+	case core.FieldCPUs: // offers do not say
 	default:
 		return attributeValue(field, attributes)
 	}

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher/core"
 )
 
 // Go's one-pass matcher copies a character class for each repetition, which took 4 MB for this.
 func TestRule_RepeatedClassesAreNotCopied(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	r, err := compileConstraint(Constraint{Field: "rack", Op: Like, Value: `\pL{0,240}`})
+	r, err := compileConstraint(core.Constraint{Field: "rack", Op: core.Like, Value: `\pL{0,240}`})
 	runtime.ReadMemStats(&after)
 
 	require.NoError(t, err)

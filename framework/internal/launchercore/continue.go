@@ -4,18 +4,19 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
 )
 
 // Saved is a Task, or else a Group, with the outcomes that a framework has persisted for it.
 type Saved struct {
-	Task  *Task
-	Group *Group
+	Task  *core.Task
+	Group *core.Group
 	// Progress is that of the last outcome; zero if there was none.
-	Progress Progress
+	Progress core.Progress
 	// At has the place of each member if the last outcome was Launching, Changed or Returned.
-	At []Placed
+	At []core.Placed
 	// Statuses has the last status of each member of that attempt, with TASK_STAGING before the first.
 	Statuses []offer.Status
 	// KeepHome has a Task go on waiting for its volumes when their slave is marked gone, until the
@@ -38,13 +39,13 @@ func (Continued) event() {}
 func (Recovered) event() {}
 
 // progressOf returns Outcome.Progress.
-func (c *Core) progressOf(o *Outcome) *Progress {
+func (c *Core) progressOf(o *core.Outcome) *core.Progress {
 	m := c.tasks[o.Task]
-	if m == nil || o.Kind == Stranger || o.Kind == Wiped {
+	if m == nil || o.Kind == core.Stranger || o.Kind == core.Wiped {
 		return nil
 	}
 	u := m.unit
-	p := &Progress{Attempts: u.attempt, Failures: u.failures, Losses: u.losses, NotBefore: o.Again, Home: m.task.Home,
+	p := &core.Progress{Attempts: u.attempt, Failures: u.failures, Losses: u.losses, NotBefore: o.Again, Home: m.task.Home,
 		MemoryRetries: u.memoryRetries}
 	u.saveCarried(p)
 	if m.old != nil && m.isMovableService(c) {
@@ -52,11 +53,11 @@ func (c *Core) progressOf(o *Outcome) *Progress {
 	}
 	if b := c.backoffs[u.backoffKey()]; b != nil {
 		p.Delay = b.delay
-		if o.Kind != Retrying {
+		if o.Kind != core.Retrying {
 			p.NotBefore = b.until
 		}
 	}
-	if o.Kind == Launching && isResident(m.task) {
+	if o.Kind == core.Launching && isResident(m.task) {
 		p.Home = m.at.Slave
 	}
 	p.HomeUnconfirmed = p.Home != "" && !m.volumesExist
@@ -117,14 +118,14 @@ func (c *Core) adoptReported(statuses []offer.Status) {
 		reports.Add(&statuses[i])
 	}
 	for _, u := range c.unitsBySubmission() {
-		var at []Placed
+		var at []core.Placed
 		for _, m := range u.members {
 			r := reports[m.task.Task.ID]
 			if other := c.tasks[r.Status.TaskID]; r.Attempt > u.attempt && (other == nil || other == m) {
-				at = append(at, Placed{Task: r.Status.TaskID, Attempt: r.Attempt, Slave: r.Status.SlaveID})
+				at = append(at, core.Placed{Task: r.Status.TaskID, Attempt: r.Attempt, Slave: r.Status.SlaveID})
 			}
 		}
-		if len(at) < len(u.members) || slices.ContainsFunc(at, func(p Placed) bool { return p.Attempt != at[0].Attempt }) {
+		if len(at) < len(u.members) || slices.ContainsFunc(at, func(p core.Placed) bool { return p.Attempt != at[0].Attempt }) {
 			continue
 		}
 		c.dequeue(u)
@@ -137,7 +138,7 @@ func (c *Core) adoptReported(statuses []offer.Status) {
 		}
 		c.resume(u, at, offer.Running)
 		for _, m := range u.members {
-			c.emitOutcome(m.outcome(Launching))
+			c.emitOutcome(m.outcome(core.Launching))
 		}
 	}
 }

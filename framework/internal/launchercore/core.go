@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
@@ -12,7 +13,7 @@ import (
 
 // A Core decides what is launched where. It belongs to one goroutine.
 type Core struct {
-	cfg Config
+	cfg core.Config
 	now time.Time
 	out []Effect
 	seq uint64
@@ -31,7 +32,7 @@ type Core struct {
 	sets          map[string]*set
 	regrouped     map[string]map[string]int // the Groups of Regrouped, by set; they outlive its tasks
 	classes       map[string]*class
-	rules         map[Constraint]*rule
+	rules         map[core.Constraint]*rule
 	backoffs      map[string]*backoff
 	backoffExpiry ordered.Tree[*backoff]
 	queue         ordered.Tree[queueEntry] // units that wait, the most urgent first
@@ -75,12 +76,12 @@ type Core struct {
 }
 
 // New makes a Core.
-func New(cfg Config) (*Core, error) {
+func New(cfg core.Config) (*Core, error) {
 	if err := ValidateConfig(cfg); err != nil {
 		return nil, err
 	}
 	c := &Core{cfg: configWithDefaults(cfg), roles: map[string]*role{}, groups: map[string]*unit{}, tasks: map[offer.TaskID]*member{},
-		attempts: map[offer.TaskID]*member{}, replaced: map[offer.TaskID]*replacedAttempt{}, sets: map[string]*set{}, classes: map[string]*class{}, rules: map[Constraint]*rule{},
+		attempts: map[offer.TaskID]*member{}, replaced: map[offer.TaskID]*replacedAttempt{}, sets: map[string]*set{}, classes: map[string]*class{}, rules: map[core.Constraint]*rule{},
 		regrouped: map[string]map[string]int{},
 		backoffs:  map[string]*backoff{}, slaves: map[offer.SlaveID]int{}, wipes: map[offer.TaskID]*wipe{},
 		records: map[offer.SlaveID]*slaveRecord{}, lineages: map[string][]*history{}, failingSlaves: failingSlaves{}}
@@ -227,7 +228,7 @@ func (c *Core) Deadline() time.Time {
 
 func (c *Core) effect(e Effect) { c.out = append(c.out, e) }
 
-func (c *Core) emitOutcome(o Outcome) {
+func (c *Core) emitOutcome(o core.Outcome) {
 	if c.continued {
 		o.Progress = c.progressOf(&o)
 	}
@@ -262,7 +263,7 @@ func (c *Core) handleSubscribed() {
 		r.resetSubscription()
 	}
 	var refs []Ref
-	add := func(at *Placed, lease time.Duration) {
+	add := func(at *core.Placed, lease time.Duration) {
 		refs = append(refs, Ref{TaskOf(at), at.Slave, lease})
 		if len(refs) == reconcileBatch {
 			c.effect(Reconcile{refs})

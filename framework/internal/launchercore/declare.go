@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/slavefield"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -29,7 +30,7 @@ func (d *demand) expressible() bool {
 				continue
 			}
 			// A grant is checked too, since it may not keep to Colocate.
-			if (r.Op == GroupBy || r.Op == Cluster) && (d.inexact || !u.allowsTopology(k.set, r)) {
+			if (r.Op == core.GroupBy || r.Op == core.Cluster) && (d.inexact || !u.allowsTopology(k.set, r)) {
 				return false
 			}
 			// The master counts all units of a demand together.
@@ -48,7 +49,7 @@ func (d *demand) expressible() bool {
 // allowsTopology reports whether a demand can say exactly what GROUP_BY, or CLUSTER without a value,
 // asks of a group: the group must be the whole set, and GROUP_BY must divide it evenly.
 func (u *unit) allowsTopology(s *set, r *rule) bool {
-	if s.members != len(u.members) || r.Op == GroupBy && (r.number == 0 || s.members%r.number != 0 && s.members > r.number) {
+	if s.members != len(u.members) || r.Op == core.GroupBy && (r.number == 0 || s.members%r.number != 0 && s.members > r.number) {
 		return false
 	}
 	return !slices.ContainsFunc(u.members, func(m *member) bool {
@@ -69,7 +70,7 @@ func (c *Core) describeDemand(d *demand) offer.Demand {
 	out.Borrow = u.mayBorrow()
 	out.Patient = !u.group && u.first.task.Patient
 	k, avoid := u.first.class, c.avoidList(u)
-	if k.policy == Spread {
+	if k.policy == core.Spread {
 		out.Placement = offer.PlaceSpread
 	}
 	if !u.group {
@@ -88,7 +89,7 @@ func (c *Core) describeDemand(d *demand) offer.Demand {
 		out.Units = append(out.Units, x)
 	}
 	for _, r := range k.rules {
-		if k.limited && r.Op == Cluster && r.dependsOnSet() {
+		if k.limited && r.Op == core.Cluster && r.dependsOnSet() {
 			of, attribute := slavefield.Subject(r.Field)
 			out.Colocate = append(out.Colocate, offer.Topology{Of: of, Attribute: attribute})
 		}
@@ -149,7 +150,7 @@ func (k *class) demandUnit(count int, avoid []offer.SlaveID) offer.Unit {
 			x.Constraints = append(x.Constraints, r.forMaster())
 		case !k.limited: // a set of one
 			require(offer.Exists, "")
-		case r.Op != Cluster:
+		case r.Op != core.Cluster:
 			t := k.set.tallyFor(r.Field, r.Op)
 			limit := offer.Spread{Of: of, Attribute: attribute, Max: r.limit(t, k.set.grouped()), Taken: t.taken()}
 			if i := slices.IndexFunc(x.Spread, func(s offer.Spread) bool { return s.Of == of && s.Attribute == attribute }); i >= 0 {
@@ -180,9 +181,9 @@ func (r *rule) forMaster() offer.Constraint {
 	c := offer.Constraint{Op: offer.Equals, Value: r.Value}
 	c.Of, c.Attribute = slavefield.Subject(r.Field)
 	switch r.Op {
-	case Like:
+	case core.Like:
 		c.Op = offer.Matches
-	case Unlike:
+	case core.Unlike:
 		c.Op = offer.NotMatches
 	}
 	return c
@@ -190,20 +191,20 @@ func (r *rule) forMaster() offer.Constraint {
 
 // preferOtherHosts tells the master where the set runs already, for the Spread policy.
 func (k *class) preferOtherHosts(x *offer.Unit) {
-	if k.policy != Spread || len(k.set.placed) == 0 || len(k.set.slaves.list) > maxPreferred || len(x.Spread) == offer.MaxSpreads ||
+	if k.policy != core.Spread || len(k.set.placed) == 0 || len(k.set.slaves.list) > maxPreferred || len(x.Spread) == offer.MaxSpreads ||
 		slices.ContainsFunc(x.Spread, func(s offer.Spread) bool { return s.Of == offer.OfHostname }) {
 		return
 	}
-	x.Spread = append(x.Spread, offer.Spread{Of: offer.OfHostname, Taken: k.set.tallyFor(FieldHostname, 0).taken()})
+	x.Spread = append(x.Spread, offer.Spread{Of: offer.OfHostname, Taken: k.set.tallyFor(core.FieldHostname, 0).taken()})
 }
 
 // limit is how many tasks of a set of size n may share a value, as things stand. The limit of
 // GROUP_BY moves as tasks are placed, and the demand is declared again each time.
 func (r *rule) limit(t *tally, n int) int {
 	switch {
-	case r.Op == Unique:
+	case r.Op == core.Unique:
 		return 1
-	case r.Op == MaxPer:
+	case r.Op == core.MaxPer:
 		return r.number
 	case r.number == 0:
 		return t.least() + 1

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/offer"
 )
@@ -379,9 +380,9 @@ func (c *Core) failDemand(d *demand, st *offer.DemandStatus) {
 	for d.head != nil {
 		u := d.head
 		for _, m := range u.members {
-			o := m.outcome(Ended)
+			o := m.outcome(core.Ended)
 			o.Status = offer.Status{TaskID: m.task.Task.ID, State: offer.Error, Source: offer.SourceMaster, Reason: st.Reason, Message: message, Time: c.now}
-			o.Placed, o.Why = Placed{}, "invalid tasks are not retried"
+			o.Placed, o.Why = core.Placed{}, "invalid tasks are not retried"
 			c.emitOutcome(o)
 		}
 		c.removeUnit(u)

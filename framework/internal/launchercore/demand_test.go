@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -119,7 +120,7 @@ func (m *model) demandsMatchQueue() {
 	require.Len(m.t, m.demands, m.c.demands.declared)
 	m.c.eachDeclared(func(d *demand) {
 		has, want := m.demands[d.id], d.count*len(d.head.members)
-		if k := d.head.first.class; k.limited && k.rules[0].Op == Cluster && len(k.set.placed) == 0 {
+		if k := d.head.first.class; k.limited && k.rules[0].Op == core.Cluster && len(k.set.placed) == 0 {
 			want = 1
 		}
 		require.Equal(m.t, want, has.Count(), d.id)
@@ -129,7 +130,7 @@ func (m *model) demandsMatchQueue() {
 // Beyond MaxDeclared, the most urgent demands are declared and the others use plain offers.
 func TestDemandsBeyondTheLimitWaitForRoom(t *testing.T) {
 	const maxDeclared = 4096
-	c, err := New(Config{})
+	c, err := New(core.Config{})
 	require.NoError(t, err)
 	now, master, revived := time.Unix(1000, 0), map[offer.DemandID]bool{}, false
 	step := func(ev Event) {
@@ -155,7 +156,7 @@ func TestDemandsBeyondTheLimitWaitForRoom(t *testing.T) {
 		}
 	}
 	submit := func(id string, priority int, limit time.Duration) {
-		step(Submitted{Task: Task{Priority: priority, Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1"),
+		step(Submitted{Task: core.Task{Priority: priority, Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1"),
 			Command: &offer.Command{Value: "true"}, MaxCompletion: limit}}})
 	}
 	has := func(id offer.TaskID) bool { return master[c.tasks[id].unit.demand.id] }

@@ -3,6 +3,7 @@ package launchercore
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
@@ -10,7 +11,7 @@ import (
 // An operatorSet has a bit for each Operator.
 type operatorSet uint8
 
-func (s operatorSet) has(op Operator) bool { return s&(1<<op) != 0 }
+func (s operatorSet) has(op core.Operator) bool { return s&(1<<op) != 0 }
 
 // grouped returns how many members GROUP_BY spreads.
 func (s *set) grouped() int { return s.members - s.ungrouped }

@@ -3,6 +3,7 @@ package launchercore
 import (
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -36,31 +37,31 @@ type (
 	Operated struct{ Status offer.OperationStatus }
 	// Submitted is a task that should run. It is answered with a Refused effect if it is not taken.
 	Submitted struct {
-		Task         Task
+		Task         core.Task
 		ChecksFields bool // as in Restored
 	}
 	// SubmittedGroup is a group that should run, answered as Submitted.
 	SubmittedGroup struct {
-		Group        Group
+		Group        core.Group
 		ChecksFields bool
 	}
 	// Adopted is a task that runs already, answered as Submitted.
 	Adopted struct {
-		Task  Task
-		At    Placed
+		Task  core.Task
+		At    core.Placed
 		State offer.State
 	}
 	// Restored is a task, or else a group, whose earlier attempts were made by another process. It
 	// is answered as Submitted.
 	Restored struct {
-		Task                       *Task
-		Group                      *Group
+		Task                       *core.Task
+		Group                      *core.Group
 		Attempts, Failures, Losses int
 		// MemoryRetries is that of the last Outcome.
 		MemoryRetries int
 		// At has the place of each member if an attempt may be running. If it is empty, the next
 		// attempt begins no earlier than NotBefore.
-		At        []Placed
+		At        []core.Placed
 		NotBefore time.Time
 		// Unsure says that the attempt may have run although no slave knows it, because the record
 		// is old or from another cluster.
@@ -109,7 +110,7 @@ type (
 	// that is about to be replaced. All others count it. Each such event replaces the previous one.
 	Discounted struct {
 		Task      offer.TaskID
-		Operators []Operator
+		Operators []core.Operator
 	}
 	// HomeKept changes a task's Saved.KeepHome.
 	HomeKept struct {
@@ -201,10 +202,10 @@ type (
 	// Reconcile asks for the state of tasks, at most 1,000 of them.
 	Reconcile struct{ Tasks []Ref }
 	// Tell delivers an outcome to the user.
-	Tell struct{ Outcome Outcome }
+	Tell struct{ Outcome core.Outcome }
 	// Avoiding says that the slaves that are avoided have changed, and lists them all. Suspects
 	// still get tasks, but the last retries of several that failed there are waiting.
-	Avoiding struct{ Slaves, Suspects []Avoided }
+	Avoiding struct{ Slaves, Suspects []core.Avoided }
 	// Refused answers the event before it.
 	Refused struct{ Refusal *offer.Refusal }
 )

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -36,7 +37,7 @@ type diagnosis struct {
 	asked   resource.Resources
 	of      []string // the roles whose reservations it accepts
 	fits    int      // offers that were large enough
-	rule    Constraint
+	rule    core.Constraint
 	reject  int // offers that rule excluded
 	value   value
 	missing offer.Abilities
@@ -155,8 +156,8 @@ func describeStatus(st *offer.Status) string {
 
 // Waiting returns the first limit of the tasks that wait, the most urgent first, followed by those
 // that back off.
-func (c *Core) Waiting(limit int) []Waiting {
-	var out []Waiting
+func (c *Core) Waiting(limit int) []core.Waiting {
+	var out []core.Waiting
 	add := func(u *unit) bool {
 		for _, m := range u.members {
 			if len(out) >= limit {
@@ -172,17 +173,17 @@ func (c *Core) Waiting(limit int) []Waiting {
 }
 
 // Explain says of one task whether it waits, and why.
-func (c *Core) Explain(task offer.TaskID) (w Waiting, waits bool) {
+func (c *Core) Explain(task offer.TaskID) (w core.Waiting, waits bool) {
 	m := c.tasks[task]
 	if m == nil || m.unit.phase == placed {
-		return Waiting{}, false
+		return core.Waiting{}, false
 	}
 	return c.waitingOf(m), true
 }
 
-func (c *Core) waitingOf(m *member) Waiting {
+func (c *Core) waitingOf(m *member) core.Waiting {
 	u := m.unit
-	w := Waiting{Task: m.task.Task.ID, Priority: u.priority, Since: u.since}
+	w := core.Waiting{Task: m.task.Task.ID, Priority: u.priority, Since: u.since}
 	if u.group {
 		w.Group = u.id
 	}

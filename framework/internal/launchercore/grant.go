@@ -1,6 +1,7 @@
 package launchercore
 
 import (
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -166,7 +167,7 @@ func (c *Core) tryGrant(s *slot, o *offer.Offer, m *member) bool {
 			t = k.set.tallyFor(r.Field, r.Op)
 			n = t.of(v.text)
 		}
-		if r.Field != FieldCPUs && !r.passes(v, n, t, k.set.grouped()) {
+		if r.Field != core.FieldCPUs && !r.passes(v, n, t, k.set.grouped()) {
 			return false
 		}
 	}

@@ -3,13 +3,14 @@ package launchercore
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // maxIndicesText is the longest Array.Indices, in bytes.
 const maxIndicesText = 8 << 10
 
-func validateIndices(a *Array, path string) error {
+func validateIndices(a *core.Array, path string) error {
 	switch {
 	case a.Indices == "":
 	case a.First != 0 || a.Last != 0 || a.Step != 0:

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -13,7 +14,7 @@ import (
 // The command's own variables keep their values and their positions.
 func (m *member) describeJob(t *offer.Task) {
 	u := m.unit
-	if t.Command == nil || !u.gated && placeholderIndex(t.Command, HostsVariable) < 0 {
+	if t.Command == nil || !u.gated && placeholderIndex(t.Command, core.HostsVariable) < 0 {
 		return
 	}
 	own := t.Command.Environment
@@ -54,7 +55,7 @@ func (m *member) describeJob(t *offer.Task) {
 }
 
 // reachableHost returns the host of the slave's address, or its name if that stands for all.
-func reachableHost(p *Placed) string {
+func reachableHost(p *core.Placed) string {
 	host := p.Address[:max(strings.LastIndexByte(p.Address, ':'), 0)]
 	if host == "" || host == "0.0.0.0" || host == "[::]" {
 		return p.Hostname

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -16,9 +17,9 @@ func TestJoin_ATaskSaysThatItWaitsForItsRole(t *testing.T) {
 		`demand "x#1": Role "a": is not among the framework's (allowed: ["*"])`: "waits for its framework to join role a",
 		`demand "x#1": Units: is wrong`:                                         "Units: is wrong",
 	} {
-		c, err := New(Config{JoinRoles: true})
+		c, err := New(core.Config{JoinRoles: true})
 		require.NoError(t, err)
-		task := Task{Role: "a", Task: offer.Task{ID: "x", Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}
+		task := core.Task{Role: "a", Task: offer.Task{ID: "x", Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}
 		status := offer.DemandStatus{ID: "x#1", State: offer.DemandRefused, Reason: offer.ReasonInvalidField, Message: refusal}
 		for _, ev := range []Event{Subscribed{Demands: true}, Submitted{Task: task}, Tick{}, Explained{Statuses: []offer.DemandStatus{status}}} {
 			c.Step(time.Unix(1e9, 0), ev, nil)
@@ -29,7 +30,7 @@ func TestJoin_ATaskSaysThatItWaitsForItsRole(t *testing.T) {
 }
 
 func TestJoin_LeavesARoleWithoutWork(t *testing.T) {
-	c, err := New(Config{JoinRoles: true})
+	c, err := New(core.Config{JoinRoles: true})
 	require.NoError(t, err)
 	now := time.Unix(1e9, 0)
 	var joined []string
@@ -42,7 +43,7 @@ func TestJoin_LeavesARoleWithoutWork(t *testing.T) {
 		}
 	}
 	submit := func(role string) {
-		step(0, Submitted{Task: Task{Role: role,
+		step(0, Submitted{Task: core.Task{Role: role,
 			Task: offer.Task{ID: offer.TaskID(role), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}})
 	}
 	step(0, Subscribed{Demands: true})

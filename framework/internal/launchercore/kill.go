@@ -3,6 +3,7 @@ package launchercore
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
@@ -31,9 +32,9 @@ func (c *Core) kill(ev Killed) {
 		return
 	}
 	for _, m := range u.members {
-		o := m.outcome(Ended)
+		o := m.outcome(core.Ended)
 		o.Status = offer.Status{TaskID: m.task.Task.ID, State: offer.Killed, Time: c.now}
-		o.Placed = Placed{}
+		o.Placed = core.Placed{}
 		o.Why = "it was killed while it waited"
 		c.emitOutcome(o)
 		if m.old != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
 )
 
 const (
@@ -69,7 +71,7 @@ func (c *Core) reportSlaves() {
 	e := Avoiding{Slaves: c.Avoided()}
 	for _, r := range c.suspects {
 		if !slices.Contains(c.avoided, r) {
-			e.Suspects = append(e.Suspects, Avoided{Slave: r.Slave, Hostname: r.Hostname, Since: r.Since,
+			e.Suspects = append(e.Suspects, core.Avoided{Slave: r.Slave, Hostname: r.Hostname, Since: r.Since,
 				Why: fmt.Sprintf("several tasks failed there, none has succeeded there since, and their last retries are waiting; one failure was %s", r.example)})
 		}
 	}

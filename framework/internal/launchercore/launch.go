@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -30,7 +31,7 @@ func (c *Core) accept(s *slot) {
 		}
 		c.indexAttempt(m)
 		seat := c.openSeat(m, s)
-		launching := m.outcome(Launching)
+		launching := m.outcome(core.Launching)
 		launching.Why = l.sizesKept
 		c.emitOutcome(launching)
 		before = append(before, c.reserveAndCreate(m, l, s)...)

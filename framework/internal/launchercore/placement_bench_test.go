@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -47,7 +48,7 @@ type placementRun struct {
 // declined. With grants, the launcher declares demands and gets one grant for each task.
 func timePlacement(run placementRun, tasks int) (took time.Duration, placed int, err error) {
 	slaves, grants := run.slaves, run.grants
-	c, err := New(Config{Gather: -1})
+	c, err := New(core.Config{Gather: -1})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -58,15 +59,15 @@ func timePlacement(run placementRun, tasks int) (took time.Duration, placed int,
 			Attributes: []offer.Attribute{{Name: "rack", Text: fmt.Sprintf("r%d", i/40)}, {Name: "disk", Text: []string{"ssd", "hdd"}[i%8/7]}}}
 		offers[i].Domain.Zone = fmt.Sprint("z", i%2)
 	}
-	work := make([]Task, tasks)
+	work := make([]core.Task, tasks)
 	for i := range work {
 		app := i / 10
-		t := Task{Set: fmt.Sprintf("app-%d", app), Ports: 1, Policy: Spread, Constraints: []Constraint{{Field: "rack", Op: GroupBy},
-			{Field: FieldHostname, Op: MaxPer, Value: "1"}, {Field: "disk", Op: Unlike, Value: "hdd.*"}}}
+		t := core.Task{Set: fmt.Sprintf("app-%d", app), Ports: 1, Policy: core.Spread, Constraints: []core.Constraint{{Field: "rack", Op: core.GroupBy},
+			{Field: core.FieldHostname, Op: core.MaxPer, Value: "1"}, {Field: "disk", Op: core.Unlike, Value: "hdd.*"}}}
 		t.Task = offer.Task{ID: offer.TaskID(fmt.Sprintf("app-%d.%d", app, i%10)), Command: &offer.Command{Value: "serve", Shell: true},
 			Resources: resource.Must(fmt.Sprintf("cpus:%d;mem:%d", 1+app%2, 256<<(app%3)))}
 		if run.prefer {
-			t.Preferences = []Constraint{{Field: FieldZone, Op: Is, Value: "z0"}}
+			t.Preferences = []core.Constraint{{Field: core.FieldZone, Op: core.Is, Value: "z0"}}
 		}
 		work[i] = t
 	}

@@ -3,6 +3,7 @@ package launchercore
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -27,7 +28,7 @@ func addSamplePorts(t *offer.Task, ports int) {
 	if t.Resources.Empty() || t.Resources.Validate(resource.Limits{}) != nil {
 		return // adding ports would hide the fault
 	}
-	var sample Placed
+	var sample core.Placed
 	var ranges resource.Ranges
 	own := t.Resources.Ports()
 	for port := uint64(1); len(sample.Ports) < min(ports, len(t.Ports)); port++ {

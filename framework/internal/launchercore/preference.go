@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
-func validatePreferences(t *Task, path string, known map[Constraint]*rule) error {
+func validatePreferences(t *core.Task, path string, known map[core.Constraint]*rule) error {
 	if len(t.Preferences) > offer.MaxPreferences {
 		return invalidField(path+".Preferences", fmt.Sprintf("of %d", len(t.Preferences)), fmt.Sprintf("must be at most %d", offer.MaxPreferences))
 	}

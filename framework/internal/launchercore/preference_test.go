@@ -7,18 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func preferring(id string, preferences ...Constraint) Task {
-	return Task{Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "work"}}, Preferences: preferences}
+func preferring(id string, preferences ...core.Constraint) core.Task {
+	return core.Task{Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "work"}}, Preferences: preferences}
 }
 
 func TestPreferences_ChooseAmongPlainOffers(t *testing.T) {
-	ssd, rackA := Constraint{Field: "disk", Op: Is, Value: "ssd"}, Constraint{Field: "rack", Op: Like, Value: "a.*"}
-	for _, policy := range []Policy{Spread, BestFit, Pack} {
-		c, err := New(Config{Gather: -1, Policy: policy})
+	ssd, rackA := core.Constraint{Field: "disk", Op: core.Is, Value: "ssd"}, core.Constraint{Field: "rack", Op: core.Like, Value: "a.*"}
+	for _, policy := range []core.Policy{core.Spread, core.BestFit, core.Pack} {
+		c, err := New(core.Config{Gather: -1, Policy: policy})
 		require.NoError(t, err)
 		now := time.Unix(1_000_000, 0)
 		out := c.Step(now, Subscribed{}, nil)
@@ -43,8 +44,8 @@ func TestPreferences_ChooseAmongPlainOffers(t *testing.T) {
 }
 
 // placeOnTiers offers one CPU of each slave, whose name is its attributes, and returns where the tasks go.
-func placeOnTiers(t *testing.T, policy Policy, slaves []string, tiers []uint8, work ...Event) map[offer.TaskID]string {
-	c, err := New(Config{Gather: -1, Policy: policy})
+func placeOnTiers(t *testing.T, policy core.Policy, slaves []string, tiers []uint8, work ...Event) map[offer.TaskID]string {
+	c, err := New(core.Config{Gather: -1, Policy: policy})
 	require.NoError(t, err)
 	now := time.Unix(1_000_000, 0)
 	out := c.Step(now, Subscribed{}, nil)
@@ -68,32 +69,32 @@ func placeOnTiers(t *testing.T, policy Policy, slaves []string, tiers []uint8, w
 }
 
 func TestTiers_ChooseAmongPlainOffers(t *testing.T) {
-	ssd := Constraint{Field: "disk", Op: Is, Value: "ssd"}
+	ssd := core.Constraint{Field: "disk", Op: core.Is, Value: "ssd"}
 	slaves, tiers := []string{"rack:a", "rack:b", "disk:ssd", "rack:c"}, []uint8{5, 2, 7, 1}
 	want := map[offer.TaskID]string{"1": "disk:ssd", "2": "rack:c", "3": "rack:b"}
-	tasks := []Task{preferring("1", ssd), preferring("2"), preferring("3")}
-	for _, policy := range []Policy{Spread, BestFit, Pack} {
+	tasks := []core.Task{preferring("1", ssd), preferring("2"), preferring("3")}
+	for _, policy := range []core.Policy{core.Spread, core.BestFit, core.Pack} {
 		got := placeOnTiers(t, policy, slaves, tiers, Submitted{Task: tasks[0]}, Submitted{Task: tasks[1]}, Submitted{Task: tasks[2]})
 		require.Equal(t, want, got, policy)
-		require.Equal(t, want, placeOnTiers(t, policy, slaves, tiers, SubmittedGroup{Group: Group{ID: "g", Tasks: tasks}}), policy)
+		require.Equal(t, want, placeOnTiers(t, policy, slaves, tiers, SubmittedGroup{Group: core.Group{ID: "g", Tasks: tasks}}), policy)
 	}
 }
 
 func TestTiers_DoNotKeepAGroupWaiting(t *testing.T) {
 	bound := preferring("bound")
-	bound.Constraints = []Constraint{{Field: "rack", Op: Is, Value: "b"}}
-	group := SubmittedGroup{Group: Group{ID: "g", Tasks: []Task{preferring("free"), bound}}}
-	got := placeOnTiers(t, BestFit, []string{"rack:a", "rack:b"}, []uint8{3, 0}, group)
+	bound.Constraints = []core.Constraint{{Field: "rack", Op: core.Is, Value: "b"}}
+	group := SubmittedGroup{Group: core.Group{ID: "g", Tasks: []core.Task{preferring("free"), bound}}}
+	got := placeOnTiers(t, core.BestFit, []string{"rack:a", "rack:b"}, []uint8{3, 0}, group)
 	require.Equal(t, map[offer.TaskID]string{"free": "rack:a", "bound": "rack:b"}, got)
 }
 
 func TestPreferences_AreValidated(t *testing.T) {
-	valid := Constraint{Field: "disk", Op: Is, Value: "ssd"}
-	for says, list := range map[string][]Constraint{
-		"Preferences[1].Op UNIQUE: must be IS": {valid, {Field: "rack", Op: Unique}},
-		"Preferences[0].Field @cpus":           {{Field: FieldCPUs, Op: Is, Value: "4"}},
-		"must be a regular expression":         {{Field: "rack", Op: Like, Value: "("}},
-		"must be at most 4":                    slices.Repeat([]Constraint{valid}, 5),
+	valid := core.Constraint{Field: "disk", Op: core.Is, Value: "ssd"}
+	for says, list := range map[string][]core.Constraint{
+		"Preferences[1].Op UNIQUE: must be IS": {valid, {Field: "rack", Op: core.Unique}},
+		"Preferences[0].Field @cpus":           {{Field: core.FieldCPUs, Op: core.Is, Value: "4"}},
+		"must be a regular expression":         {{Field: "rack", Op: core.Like, Value: "("}},
+		"must be at most 4":                    slices.Repeat([]core.Constraint{valid}, 5),
 	} {
 		task := preferring("t", list...)
 		require.ErrorContains(t, validatePreferences(&task, "Task", nil), says)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/base/filepattern"
 	"github.com/meros-project/meros/internal/base/jobvars"
@@ -17,7 +18,7 @@ import (
 // maxPath is the longest path of a Process, in bytes.
 const maxPath = 4096
 
-func validateProcess(t *Task, path string) error {
+func validateProcess(t *core.Task, path string) error {
 	p, c := t.Process, t.Task.Command
 	switch {
 	case p == nil:

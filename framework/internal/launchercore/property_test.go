@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -30,9 +31,9 @@ type model struct {
 }
 
 type modelTask struct {
-	spec  Task
+	spec  core.Task
 	group string
-	at    Placed
+	at    core.Placed
 	live  bool
 }
 
@@ -41,9 +42,9 @@ func TestWhateverHappensTheRulesHold(t *testing.T) {
 		m := &model{t: t, now: time.Unix(1_000_000, 0), out: map[offer.OfferID]offer.Offer{}, tasks: map[offer.TaskID]*modelTask{},
 			live: map[offer.TaskID]*modelTask{}, groups: map[string]int{}, runs: map[offer.TaskID]bool{},
 			demands: map[offer.DemandID]offer.Demand{}}
-		cfg := Config{Gather: time.Duration(m.pick(2)*10-1) * time.Millisecond, Work: 1 + m.pick(30), Look: 1 + m.pick(8), Roles: []string{"*", "batch"},
-			Policy: Policy(m.pick(4)), Retry: Retry{Failures: m.pick(3) - 1}, Hold: time.Duration(1+m.pick(10)) * time.Second,
-			Unreachable: Unreachable{Replace: time.Duration(1+m.pick(10)) * time.Second}}
+		cfg := core.Config{Gather: time.Duration(m.pick(2)*10-1) * time.Millisecond, Work: 1 + m.pick(30), Look: 1 + m.pick(8), Roles: []string{"*", "batch"},
+			Policy: core.Policy(m.pick(4)), Retry: core.Retry{Failures: m.pick(3) - 1}, Hold: time.Duration(1+m.pick(10)) * time.Second,
+			Unreachable: core.Unreachable{Replace: time.Duration(1+m.pick(10)) * time.Second}}
 		var err error
 		m.c, err = New(cfg)
 		require.NoError(t, err)
@@ -130,16 +131,16 @@ func (m *model) any() *modelTask {
 }
 
 // setConstraints are those of the sets: all tasks of a set have the same.
-var setConstraints = []Constraint{{Field: "hostname", Op: Unique}, {Field: "rack", Op: MaxPer, Value: "2"}, {Field: "rack", Op: Cluster}, {Field: "rack", Op: Like, Value: "r[01]"},
-	{Field: "rack", Op: GroupBy, Value: "3"}, {Field: "rack", Op: Unlike, Value: "r0"}, {Field: "rack", Op: Is, Value: "r2"}}
+var setConstraints = []core.Constraint{{Field: "hostname", Op: core.Unique}, {Field: "rack", Op: core.MaxPer, Value: "2"}, {Field: "rack", Op: core.Cluster}, {Field: "rack", Op: core.Like, Value: "r[01]"},
+	{Field: "rack", Op: core.GroupBy, Value: "3"}, {Field: "rack", Op: core.Unlike, Value: "r0"}, {Field: "rack", Op: core.Is, Value: "r2"}}
 
-func (m *model) task(id string, priority int) Task {
+func (m *model) task(id string, priority int) core.Task {
 	text := fmt.Sprintf("cpus:%d;mem:%d", 1+m.pick(4), 10*(1+m.pick(5)))
 	if m.pick(6) == 0 {
 		text += fmt.Sprintf(";ports:[%d-%d]", 100+m.pick(10), 110)
 	}
-	t := Task{Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must(text), Command: &offer.Command{Value: "true"}}, Priority: priority,
-		Policy: Policy(m.pick(4)), Ports: max(m.pick(6)-3, 0)}
+	t := core.Task{Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must(text), Command: &offer.Command{Value: "true"}}, Priority: priority,
+		Policy: core.Policy(m.pick(4)), Ports: max(m.pick(6)-3, 0)}
 	if m.pick(2) == 0 {
 		set := m.pick(len(setConstraints))
 		t.Set, t.Constraints = fmt.Sprint("set", set), setConstraints[set:set+1]
@@ -155,7 +156,7 @@ func (m *model) task(id string, priority int) Task {
 
 func (m *model) group() {
 	m.n++
-	g := Group{ID: fmt.Sprint("g", m.n), Priority: m.pick(3) - 1}
+	g := core.Group{ID: fmt.Sprint("g", m.n), Priority: m.pick(3) - 1}
 	for i := range 1 + m.pick(4) {
 		t := m.task(fmt.Sprint("g", m.n, "-", i), 0)
 		t.Role = ""
@@ -248,10 +249,10 @@ func (m *model) use(id offer.OfferID) offer.Offer {
 	return o
 }
 
-func (m *model) checkOutcome(o Outcome, launched map[string]int) {
+func (m *model) checkOutcome(o core.Outcome, launched map[string]int) {
 	t := m.tasks[o.Task]
 	switch o.Kind {
-	case Launching:
+	case core.Launching:
 		require.NotNil(m.t, t)
 		require.False(m.t, t.live, "%s has two attempts", o.Task)
 		require.False(m.t, m.runs[o.Placed.Task], "%s is launched while it may run", o.Placed.Task)
@@ -261,18 +262,18 @@ func (m *model) checkOutcome(o Outcome, launched map[string]int) {
 		if t.group != "" {
 			launched[t.group]++
 		}
-	case Returned:
+	case core.Returned:
 		t.at, t.live = o.Placed, true
 		m.live[o.Placed.Task] = t
-	case Changed:
+	case core.Changed:
 		if givenUp := !o.Status.UnreachableTime.IsZero(); givenUp || o.Status.State.Terminal() { // the model's statuses have no such time
 			t.live = false
 			delete(m.live, o.Placed.Task)
 		}
-	case Retrying, Replacing:
+	case core.Retrying, core.Replacing:
 		t.live = false
 		delete(m.live, o.Placed.Task)
-	case Ended:
+	case core.Ended:
 		require.NotNil(m.t, t, "%s has ended twice", o.Task)
 		t.live = false
 		delete(m.live, o.Placed.Task)
@@ -307,25 +308,25 @@ func (m *model) constraints() {
 		}
 		i := slices.Index(setConstraints, t.spec.Constraints[0])
 		v := valueOf(normalField(t.spec.Constraints[0].Field), t.at.Hostname, t.at.Domain, t.at.Attributes)
-		require.True(m.t, v.known || setConstraints[i].Op == Unlike, "%s is where there is no %s", t.at.Task, setConstraints[i].Field)
+		require.True(m.t, v.known || setConstraints[i].Op == core.Unlike, "%s is where there is no %s", t.at.Task, setConstraints[i].Field)
 		racks[i][v.text]++
 	}
 	for i, con := range setConstraints {
 		for value, n := range racks[i] {
 			switch con.Op {
-			case Unique:
+			case core.Unique:
 				require.Equal(m.t, 1, n, "%s: %s", con, value)
-			case MaxPer:
+			case core.MaxPer:
 				require.LessOrEqual(m.t, n, 2, "%s: %s", con, value)
-			case Cluster:
+			case core.Cluster:
 				require.Len(m.t, racks[i], 1, "%s", con)
-			case Like:
+			case core.Like:
 				require.Contains(m.t, []string{"r0", "r1"}, value)
-			case Unlike:
+			case core.Unlike:
 				require.NotEqual(m.t, "r0", value)
-			case Is:
+			case core.Is:
 				require.Equal(m.t, "r2", value)
-			case GroupBy:
+			case core.GroupBy:
 				require.LessOrEqual(m.t, len(racks[i]), 3, "%s", con)
 			}
 		}
@@ -334,7 +335,7 @@ func (m *model) constraints() {
 
 func normalField(f string) string {
 	if f == "hostname" {
-		return FieldHostname
+		return core.FieldHostname
 	}
 	return f
 }
@@ -343,15 +344,15 @@ func normalField(f string) string {
 func TestWhatFitsIsPlaced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pick := func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "n") }
-		c, err := New(Config{Gather: -1, Look: 1 + pick(10)})
+		c, err := New(core.Config{Gather: -1, Look: 1 + pick(10)})
 		require.NoError(t, err)
 		c.Step(time.Unix(1000, 0), Subscribed{}, nil)
-		specs := map[offer.TaskID]Task{}
+		specs := map[offer.TaskID]core.Task{}
 		for i := range 1 + pick(60) {
-			x := Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", i)), Resources: resource.Must(fmt.Sprintf("cpus:%d;mem:%d", 1+pick(3), 1+pick(3))), Command: &offer.Command{Value: "true"}},
-				Policy: Policy(1 + pick(3)), Set: fmt.Sprint("set", pick(3))}
+			x := core.Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", i)), Resources: resource.Must(fmt.Sprintf("cpus:%d;mem:%d", 1+pick(3), 1+pick(3))), Command: &offer.Command{Value: "true"}},
+				Policy: core.Policy(1 + pick(3)), Set: fmt.Sprint("set", pick(3))}
 			if pick(2) == 0 {
-				x.Constraints = []Constraint{{Field: "rack", Op: []Operator{Is, Like, Unlike}[pick(3)], Value: fmt.Sprint("r", pick(4))}}
+				x.Constraints = []core.Constraint{{Field: "rack", Op: []core.Operator{core.Is, core.Like, core.Unlike}[pick(3)], Value: fmt.Sprint("r", pick(4))}}
 			}
 			specs[x.Task.ID] = x
 			c.Step(time.Unix(1000, 0), Submitted{Task: x}, nil)

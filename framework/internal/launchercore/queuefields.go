@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
@@ -13,19 +14,19 @@ const (
 	maxIndex = 1<<31 - 1
 	// maxIndexSuffix is the length of the "_" and the index that the ID of a member adds.
 	maxIndexSuffix = 11
-	maxArrayID     = MaxTaskID - maxIndexSuffix
+	maxArrayID     = core.MaxTaskID - maxIndexSuffix
 	maxArraySet    = offer.MaxID - maxIndexSuffix
 )
 
 // QueueFieldOfGroup is as for a Task.
-func QueueFieldOfGroup(g *Group) string { return QueueFieldOfTask(queueFieldsOf(g)) }
+func QueueFieldOfGroup(g *core.Group) string { return QueueFieldOfTask(queueFieldsOf(g)) }
 
-func queueFieldsOf(g *Group) *Task {
-	return &Task{After: g.After, AfterAny: g.AfterAny, AfterFailure: g.AfterFailure, Held: g.Held, Start: g.Start,
+func queueFieldsOf(g *core.Group) *core.Task {
+	return &core.Task{After: g.After, AfterAny: g.AfterAny, AfterFailure: g.AfterFailure, Held: g.Held, Start: g.Start,
 		Limit: g.Limit, Array: g.Array}
 }
 
-func validateGroupQueueFields(g *Group) error {
+func validateGroupQueueFields(g *core.Group) error {
 	if err := validateQueueFields(queueFieldsOf(g), "Group"); err != nil || g.Array == nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func validateGroupQueueFields(g *Group) error {
 }
 
 // QueueFieldOfTask names the first field that is set and needs a launcher with a store, or returns "".
-func QueueFieldOfTask(t *Task) string {
+func QueueFieldOfTask(t *core.Task) string {
 	switch {
 	case len(t.After) > 0:
 		return "After"
@@ -73,7 +74,7 @@ func QueueFieldOfTask(t *Task) string {
 	return ""
 }
 
-func validateQueueFields(t *Task, path string) error {
+func validateQueueFields(t *core.Task, path string) error {
 	switch {
 	case t.Start.Year() > 2200:
 		return invalidField(path+".Start", t.Start.Format(time.DateOnly), "must be in the year 2200 or earlier")
@@ -98,10 +99,10 @@ func validateQueueFields(t *Task, path string) error {
 	return nil
 }
 
-func validateLimit(l *Limit, path string) error {
+func validateLimit(l *core.Limit, path string) error {
 	switch {
-	case l.Key == "" || len(l.Key) > MaxLimitKey || l.Key[0] == 0:
-		return invalidField(path+".Key", fielderr.Quote(l.Key), fmt.Sprintf("must have 1 to %d bytes, of which the first is not zero", MaxLimitKey))
+	case l.Key == "" || len(l.Key) > core.MaxLimitKey || l.Key[0] == 0:
+		return invalidField(path+".Key", fielderr.Quote(l.Key), fmt.Sprintf("must have 1 to %d bytes, of which the first is not zero", core.MaxLimitKey))
 	case l.Running < 0:
 		return invalidField(path+".Running", l.Running, "must be 1 or more, or 0 for no limit")
 	case l.InProgress < 0:
@@ -118,7 +119,7 @@ func validateLimit(l *Limit, path string) error {
 	return nil
 }
 
-func validateArray(t *Task, path string) error {
+func validateArray(t *core.Task, path string) error {
 	if err := validateIndices(t.Array, path+".Array"); err != nil {
 		return err
 	}
@@ -129,8 +130,8 @@ func validateArray(t *Task, path string) error {
 		return invalidField(path+".Array.Last", a.Last, fmt.Sprintf("must be from First, which is %d, to %d", a.First, maxIndex))
 	case a.Step < 0 || a.Step > maxIndex:
 		return invalidField(path+".Array.Step", a.Step, fmt.Sprintf("must be 1 to %d, or 0 for 1", maxIndex))
-	case a.Len() > MaxArray:
-		return invalidField(path+".Array", fmt.Sprintf("of %d", a.Len()), fmt.Sprintf("must have at most %d members; submit several arrays", MaxArray))
+	case a.Len() > core.MaxArray:
+		return invalidField(path+".Array", fmt.Sprintf("of %d", a.Len()), fmt.Sprintf("must have at most %d members; submit several arrays", core.MaxArray))
 	case a.Parallel < 0:
 		return invalidField(path+".Array.Parallel", a.Parallel, "must be 1 or more, or 0 for no limit")
 	case a.Parallel > 0 && t.Limit != nil:

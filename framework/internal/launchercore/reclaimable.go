@@ -3,6 +3,7 @@ package launchercore
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/poolnames"
 )
 
@@ -11,10 +12,10 @@ import (
 // has a constraint of its own about that.
 func (c *Core) classFor(m *member) *class {
 	s, t := c.joinSet(m), m.task
-	if isResident(t) && t.Slave == "" && len(t.Constraints) < MaxConstraints &&
-		!slices.ContainsFunc(t.Constraints, func(o Constraint) bool { return o.Field == poolnames.Reclaimable }) {
+	if isResident(t) && t.Slave == "" && len(t.Constraints) < core.MaxConstraints &&
+		!slices.ContainsFunc(t.Constraints, func(o core.Constraint) bool { return o.Field == poolnames.Reclaimable }) {
 		m.task = new(*t)
-		m.task.Constraints = append(slices.Clip(t.Constraints), Constraint{Field: poolnames.Reclaimable, Op: Unlike, Value: "true"})
+		m.task.Constraints = append(slices.Clip(t.Constraints), core.Constraint{Field: poolnames.Reclaimable, Op: core.Unlike, Value: "true"})
 		defer func() { m.task = t }()
 	}
 	return c.classOf(m, s)
@@ -22,13 +23,13 @@ func (c *Core) classFor(m *member) *class {
 
 // choosesMachines reports whether a task names its slave, its hosts or its pool, or accepts reclaimable
 // machines. Its volumes may then be on a slave that will go.
-func choosesMachines(t *Task) bool {
-	return t.Slave != "" || slices.ContainsFunc(t.Constraints, func(o Constraint) bool {
+func choosesMachines(t *core.Task) bool {
+	return t.Slave != "" || slices.ContainsFunc(t.Constraints, func(o core.Constraint) bool {
 		switch o.Field {
-		case FieldHostname, "hostname", poolnames.Pool, poolnames.Machine:
-			return o.Op == Is || o.Op == Like || o.Op == Cluster && o.Value != ""
+		case core.FieldHostname, "hostname", poolnames.Pool, poolnames.Machine:
+			return o.Op == core.Is || o.Op == core.Like || o.Op == core.Cluster && o.Value != ""
 		case poolnames.Reclaimable:
-			return o.Op != Unlike || o.Value != "true"
+			return o.Op != core.Unlike || o.Value != "true"
 		}
 		return false
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
@@ -14,7 +15,7 @@ import (
 func (c *Core) regroup(ev Regrouped) {
 	groups := map[string]int{}
 	for _, field := range slices.Sorted(maps.Keys(ev.Groups)) {
-		r, err := compileConstraint(Constraint{Field: field, Op: GroupBy, Value: strconv.Itoa(ev.Groups[field])})
+		r, err := compileConstraint(core.Constraint{Field: field, Op: core.GroupBy, Value: strconv.Itoa(ev.Groups[field])})
 		if err != nil {
 			c.refuse(offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("launcher: groups[%s]: %v", fielderr.Quote(field), err)))
 			return
@@ -43,7 +44,7 @@ func (s *set) expect(groups map[string]int) {
 		t.expected = 0
 	}
 	for _, field := range slices.Sorted(maps.Keys(groups)) {
-		s.tallyFor(field, GroupBy).expected = groups[field]
+		s.tallyFor(field, core.GroupBy).expected = groups[field]
 	}
 }
 

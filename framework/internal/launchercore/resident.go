@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -45,7 +46,7 @@ type wipe struct {
 	dormant bool // no volumes of it can be offered, so it asks for no offers
 }
 
-func isResident(t *Task) bool { return len(t.Volumes) > 0 }
+func isResident(t *core.Task) bool { return len(t.Volumes) > 0 }
 
 // reserves reports whether launching the unit makes a new reservation.
 func (u *unit) reserves() bool {
@@ -53,7 +54,7 @@ func (u *unit) reserves() bool {
 }
 
 // needOf returns the resources that a task takes from an offer, including the disk for its volumes.
-func needOf(t *Task) resource.Resources {
+func needOf(t *core.Task) resource.Resources {
 	need := t.Task.Resources
 	for _, v := range t.Volumes {
 		need = need.Add(resource.Resources{resource.NewScalar(resource.Disk, v.Size)})
@@ -70,7 +71,7 @@ func isNotScalar(r resource.Resource) bool { return r.Type != resource.ScalarTyp
 // reservationOps returns the operations that reserve a task's resources and create its volumes, and
 // the resources that result. All but its ports are reserved, so that it finds room on that slave
 // again.
-func reservationOps(t *Task, role string, framework offer.FrameworkID) (reserve, create offer.Operation, own resource.Resources, err error) {
+func reservationOps(t *core.Task, role string, framework offer.FrameworkID) (reserve, create offer.Operation, own resource.Resources, err error) {
 	labels := append(slices.Clone(t.VolumeLabels), resource.Label{Key: inventory.TaskLabel, Value: string(t.Task.ID)})
 	if t.VolumesOnly {
 		labels = inventory.MarkCopy(labels)
@@ -92,7 +93,7 @@ func reservationOps(t *Task, role string, framework offer.FrameworkID) (reserve,
 	return offer.Reserve(all), offer.Create(volumes), own.Add(volumes), err
 }
 
-func validateVolumes(t *Task, path string, cfg Config) error {
+func validateVolumes(t *core.Task, path string, cfg core.Config) error {
 	role := t.Role
 	if role == "" {
 		role = cfg.Roles[0]
@@ -104,8 +105,8 @@ func validateVolumes(t *Task, path string, cfg Config) error {
 		return invalidField(path+".VolumesOnly", true, "must be false without Volumes")
 	case !isResident(t):
 		return nil
-	case len(t.Volumes) > MaxVolumes:
-		return invalidField(path+".Volumes", fmt.Sprintf("of %d", len(t.Volumes)), fmt.Sprintf("must be at most %d", MaxVolumes))
+	case len(t.Volumes) > core.MaxVolumes:
+		return invalidField(path+".Volumes", fmt.Sprintf("of %d", len(t.Volumes)), fmt.Sprintf("must be at most %d", core.MaxVolumes))
 	case role == resource.AnyRole:
 		return invalidField(path+".Role", fielderr.Quote(role), "must be another one for a task with Volumes: resources cannot be reserved for *")
 	case len(t.AcceptedRoles) > 0 && !slices.Contains(t.AcceptedRoles, resource.AnyRole):
@@ -291,7 +292,7 @@ func (c *Core) releaseReservations(s *slot) (out []Making) {
 // resources are offered again.
 func (c *Core) handleOperation(st *offer.OperationStatus) {
 	w := c.wipes[offer.TaskID(st.ID)]
-	outcome := Outcome{Kind: Wiped, Task: offer.TaskID(st.ID), Placed: Placed{Slave: st.SlaveID}}
+	outcome := core.Outcome{Kind: core.Wiped, Task: offer.TaskID(st.ID), Placed: core.Placed{Slave: st.SlaveID}}
 	switch {
 	case st.Reason == offer.ReasonConditionFailed && len(c.tooFull) < maxWipes:
 		c.tooFull[string(st.ID)] = st.Message
@@ -305,7 +306,7 @@ func (c *Core) handleOperation(st *offer.OperationStatus) {
 		c.emitOutcome(outcome)
 	case w.ifEmpty && st.Reason == offer.ReasonInsufficient:
 		c.cancelWipe(outcome.Task)
-		outcome.Kind = Kept
+		outcome.Kind = core.Kept
 		c.emitOutcome(outcome)
 	}
 }
@@ -368,7 +369,7 @@ func (c *Core) scheduleWipe(task offer.TaskID, role string, ifEmpty bool) {
 
 // checkNotWiping refuses a task whose old volumes are still to be destroyed. Its new ones could not
 // be distinguished from them.
-func (c *Core) checkNotWiping(t *Task) *offer.Refusal {
+func (c *Core) checkNotWiping(t *core.Task) *offer.Refusal {
 	if w := c.wipes[t.Task.ID]; w == nil || w.done || !isResident(t) {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -21,7 +22,7 @@ type resize struct {
 }
 
 // resizeFrom plans the resize of a reservation. It reports false if held lacks one of the volumes.
-func (c *Core) resizeFrom(t *Task, held resource.Resources) (z resize, ok bool) {
+func (c *Core) resizeFrom(t *core.Task, held resource.Resources) (z resize, ok bool) {
 	held, z.ops = recordGeneration(t, held)
 	by := lastReservation(&held[0])
 	reserved := func(r resource.Resources) resource.Resources {
@@ -70,7 +71,7 @@ func lastReservation(r *resource.Resource) resource.Reservation {
 // recordGeneration has the slave record that a copy is finished, or that an adoption has raised its
 // generation. It returns the reservation as it will be. The launch names the relabelled volumes, so
 // the slave starts it only once it has the record.
-func recordGeneration(t *Task, held resource.Resources) (resource.Resources, []offer.Operation) {
+func recordGeneration(t *core.Task, held resource.Resources) (resource.Resources, []offer.Operation) {
 	volumes := held.Volumes()
 	if volumes.Empty() {
 		return held, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
@@ -13,11 +14,11 @@ import (
 // maxTime bounds every time that can be configured.
 const maxTime = 365 * 24 * time.Hour
 
-func validateRetry(r *Retry, path string) error {
+func validateRetry(r *core.Retry, path string) error {
 	switch {
-	case r.Failures < Forever:
+	case r.Failures < core.Forever:
 		return invalidField(path+".Failures", r.Failures, "must be a number of failures, or -1 for all")
-	case r.Losses < Never:
+	case r.Losses < core.Never:
 		return invalidField(path+".Losses", r.Losses, "must be a number of losses, 0 for all, or -1 for none")
 	case r.First < 0 || r.First > maxTime:
 		return invalidField(path+".First", r.First, "must be from 0 to a year")
@@ -31,21 +32,21 @@ func validateRetry(r *Retry, path string) error {
 	return validateMemory(r, path)
 }
 
-func retryWithDefaults(r Retry) Retry {
+func retryWithDefaults(r core.Retry) core.Retry {
 	if r.First == 0 {
-		r.First = DefaultRetryFirst
+		r.First = core.DefaultRetryFirst
 	}
 	if r.Max == 0 {
-		r.Max = max(DefaultRetryMax, r.First)
+		r.Max = max(core.DefaultRetryMax, r.First)
 	}
 	if r.Factor == 0 {
-		r.Factor = DefaultRetryFactor
+		r.Factor = core.DefaultRetryFactor
 	}
 	return r
 }
 
-func validateUnreachable(u *Unreachable, path string) error {
-	if u.Replace < Wait || u.Replace > maxTime {
+func validateUnreachable(u *core.Unreachable, path string) error {
+	if u.Replace < core.Wait || u.Replace > maxTime {
 		return invalidField(path+".Replace", u.Replace, "must be from 0 to a year, or -1 to wait for ever")
 	}
 	return nil
@@ -98,7 +99,7 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	case end == taskend.Succeeded:
 	case m.status.Reason == offer.ReasonFunctionUnknown:
 		firstThere := c.recordFailure(m, nil)
-		if r.Losses == Never && (u.group || !c.cfg.RetryUnstarted) {
+		if r.Losses == core.Never && (u.group || !c.cfg.RetryUnstarted) {
 			break
 		}
 		const lacks = "its slave lacks the function"
@@ -110,12 +111,12 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 			return true, c.extendBackoff(u), lacks
 		}
 	case m.undecodable():
-		if again, until := c.tryAnotherBuild(m); again && (r.Losses != Never || c.cfg.RetryUnstarted) {
+		if again, until := c.tryAnotherBuild(m); again && (r.Losses != core.Never || c.cfg.RetryUnstarted) {
 			return true, until, "its slave's program cannot decode its input"
 		}
 	case m.sharedCrash():
 		c.markCrashSuspect(u)
-		if r.Losses != Never {
+		if r.Losses != core.Never {
 			return true, c.backoffUntil(u), "its worker crashed, perhaps because of another call"
 		}
 	case u.ranOutOfMemory() && c.growMemory(u):
@@ -125,13 +126,13 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 			c.markCrashSuspect(u)
 		}
 		c.recordSlaveFailure(m)
-		if final := r.Failures != Forever && u.failures >= r.Failures; final {
+		if final := r.Failures != core.Forever && u.failures >= r.Failures; final {
 			c.recordFinalFailure(u)
 		}
 	}
 	u.failures++
 	until = c.backOffAfterFailure(u)
-	if r.Failures != Forever && u.failures > r.Failures {
+	if r.Failures != core.Forever && u.failures > r.Failures {
 		return false, time.Time{}, fmt.Sprintf("it ended for the %s time", ordinal(u.failures))
 	}
 	return true, until, ""
@@ -145,17 +146,17 @@ func (c *Core) decideRetryAfterLoss(u *unit, end taskend.Kind) (again bool, unti
 		c.recordSlaveFailure(u.cause)
 	}
 	switch {
-	case r.Losses != Never && end == taskend.Preempted:
+	case r.Losses != core.Never && end == taskend.Preempted:
 		return true, c.backoffUntil(u), "it was preempted"
-	case r.Losses != Never && end == taskend.Drained && ran:
+	case r.Losses != core.Never && end == taskend.Drained && ran:
 		return true, c.backoffUntil(u), "its slave was drained"
 	case unstarted && (launchExpired(st) || st.Reason == offer.ReasonReconciliation):
 		return true, c.backoffUntil(u), "it was never started"
-	case unstarted && r.Losses == Never, r.Losses != Never && end == taskend.Drained:
+	case unstarted && r.Losses == core.Never, r.Losses != core.Never && end == taskend.Drained:
 		return true, c.extendBackoff(u), "its slave did not start it"
 	}
 	u.losses++
-	if r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
+	if r.Losses == core.Never || r.Losses > 0 && u.losses > r.Losses {
 		return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
 	}
 	if ran && !taskend.SupervisorLost(st) && !lostToUnfitSlave(st) || launchExpired(st) { // a task may be what kills its supervisor

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/memgrowth"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func validateMemory(r *Retry, path string) error {
+func validateMemory(r *core.Retry, path string) error {
 	validFactor := r.MemoryFactor >= memgrowth.MinFactor && r.MemoryFactor <= 100
 	switch {
 	case r.MaxMemory < 0 || r.MaxMemory > resource.MaxScalar:
@@ -23,7 +24,7 @@ func validateMemory(r *Retry, path string) error {
 }
 
 // validateGrowth checks a task against the Retry that applies to it, which may be nil.
-func validateGrowth(t *Task, path string, r *Retry) error {
+func validateGrowth(t *core.Task, path string, r *core.Retry) error {
 	if r == nil || r.MaxMemory <= 0 {
 		return nil
 	}

@@ -7,17 +7,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // runOutOfMemory lets every attempt of an event's unit run out of memory, and returns what the
 // attempts requested and the last outcome.
-func runOutOfMemory(t *testing.T, ev Event) (sizes []string, last Outcome) {
-	c, err := New(Config{Gather: -1})
+func runOutOfMemory(t *testing.T, ev Event) (sizes []string, last core.Outcome) {
+	c, err := New(core.Config{Gather: -1})
 	require.NoError(t, err)
 	now := time.Unix(1e9, 0)
-	for events := []Event{Subscribed{}, ev}; last.Kind != Ended; events = events[1:] {
+	for events := []Event{Subscribed{}, ev}; last.Kind != core.Ended; events = events[1:] {
 		if len(events) == 0 {
 			require.Less(t, now.Unix(), int64(1e9+100))
 			now = now.Add(time.Second)
@@ -42,32 +43,32 @@ func runOutOfMemory(t *testing.T, ev Event) (sizes []string, last Outcome) {
 	return sizes, last
 }
 
-func hungryTask(id offer.TaskID, retry *Retry) Task {
-	return Task{Retry: retry, Task: offer.Task{ID: id, Resources: resource.Must("cpus:1;mem:100"), Command: &offer.Command{Value: "sort"}}}
+func hungryTask(id offer.TaskID, retry *core.Retry) core.Task {
+	return core.Task{Retry: retry, Task: offer.Task{ID: id, Resources: resource.Must("cpus:1;mem:100"), Command: &offer.Command{Value: "sort"}}}
 }
 
 func TestRetry_GrowsMemory(t *testing.T) {
-	task := hungryTask("a", &Retry{Failures: 1, MaxMemory: resource.Units(500)})
+	task := hungryTask("a", &core.Retry{Failures: 1, MaxMemory: resource.Units(500)})
 	sizes, last := runOutOfMemory(t, Submitted{Task: task})
 	require.Equal(t, []string{"100", "200", "400", "500", "500"}, sizes)
 	require.Equal(t, []int{3, 2}, []int{last.MemoryRetries, last.Failures})
 
-	sizes, _ = runOutOfMemory(t, Saved{Task: &task, Progress: Progress{Attempts: 2, MemoryRetries: 2}})
+	sizes, _ = runOutOfMemory(t, Saved{Task: &task, Progress: core.Progress{Attempts: 2, MemoryRetries: 2}})
 	require.Equal(t, []string{"400", "500", "500"}, sizes)
 
-	sizes, _ = runOutOfMemory(t, SubmittedGroup{Group: Group{ID: "g", Tasks: []Task{hungryTask("a", nil), hungryTask("b", nil)},
-		Retry: &Retry{MaxMemory: resource.Units(300), MemoryFactor: 3}}})
+	sizes, _ = runOutOfMemory(t, SubmittedGroup{Group: core.Group{ID: "g", Tasks: []core.Task{hungryTask("a", nil), hungryTask("b", nil)},
+		Retry: &core.Retry{MaxMemory: resource.Units(300), MemoryFactor: 3}}})
 	require.Equal(t, []string{"100", "100", "300", "300"}, sizes)
 }
 
 func TestRetry_RefusesBadGrowth(t *testing.T) {
-	for want, retry := range map[string]Retry{
+	for want, retry := range map[string]core.Retry{
 		"MaxMemory 4.096: must be at least the task's 100 MB": {MaxMemory: 4096},
 		"MemoryFactor 1: must be from 1.1":                    {MaxMemory: resource.Units(200), MemoryFactor: 1},
 		"MemoryFactor 2: must be 0 without":                   {MemoryFactor: 2},
 	} {
 		task := hungryTask("a", &retry)
-		require.ErrorContains(t, ValidateTask(&task, Config{}), want)
+		require.ErrorContains(t, ValidateTask(&task, core.Config{}), want)
 	}
-	require.ErrorContains(t, ValidateConfig(Config{Retry: Retry{MaxMemory: 1}}), "Config.Retry.MaxMemory")
+	require.ErrorContains(t, ValidateConfig(core.Config{Retry: core.Retry{MaxMemory: 1}}), "Config.Retry.MaxMemory")
 }

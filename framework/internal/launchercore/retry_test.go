@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -25,7 +26,7 @@ func TestUnstarted_OnlyWhenCertain(t *testing.T) {
 		"forgotten without checkpointing": {status: forgotten, launched: now},
 	} {
 		c := &Core{now: now, endsKept: x.endsKept}
-		m := &member{unit: &unit{unsure: x.unsure}, task: &Task{}, at: Placed{Launched: x.launched}, status: &x.status}
+		m := &member{unit: &unit{unsure: x.unsure}, task: &core.Task{}, at: core.Placed{Launched: x.launched}, status: &x.status}
 		assert.Equal(t, x.want, c.unstarted(m), name)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
@@ -116,7 +117,7 @@ func (f *roleIndex) indexFor(field string) *fieldIndex {
 		g.of[i] = valueOf(field, s.host, s.domain, s.attributes)
 	}
 	f.fields = append(f.fields, g)
-	if len(f.fields) <= maxFields && field != FieldHostname {
+	if len(f.fields) <= maxFields && field != core.FieldHostname {
 		g.buildTrees(f.all.slots)
 	}
 	return g
@@ -158,7 +159,7 @@ func (c *Core) prepareClass(k *class, f *roleIndex) {
 			t = k.set.tallyFor(rule.Field, rule.Op)
 		}
 		k.tallies = append(k.tallies, t)
-		if g.trees != nil && (k.driver == nil || rule.Op == GroupBy) {
+		if g.trees != nil && (k.driver == nil || rule.Op == core.GroupBy) {
 			k.driver, k.driverRule = g, i
 		}
 	}
@@ -268,7 +269,7 @@ func (c *Core) assign(s *slot, m *member, got *allocation) (after remainder) {
 	if s.acceptFull() {
 		after = remainderOf(nil)
 	}
-	m.at = Placed{Slave: s.slave, Hostname: s.host, Address: s.address, Attributes: s.attributes, Domain: s.domain, Launched: c.now}
+	m.at = core.Placed{Slave: s.slave, Hostname: s.host, Address: s.address, Attributes: s.attributes, Domain: s.domain, Launched: c.now}
 	if m.unit.group && m == m.unit.members[0] { // for LeaderVariable, of members that are accepted earlier
 		m.at.Ports = slices.Collect(got.ports.Values())
 	}
@@ -283,7 +284,7 @@ func (c *Core) unassign(m *member) {
 	m.class.set.count(m, -1)
 	m.discounted = 0
 	c.decrementSlave(m.at.Slave)
-	m.at = Placed{}
+	m.at = core.Placed{}
 }
 
 // resize sets what is left of a slot, and updates every index.

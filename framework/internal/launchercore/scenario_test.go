@@ -24,7 +24,7 @@ type world struct {
 	c       *Core
 	now     time.Time
 	start   time.Time
-	cfg     Config
+	cfg     core.Config
 	uuid    byte
 	demands bool // the master plans
 }
@@ -41,7 +41,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	w.t = t
 	var out strings.Builder
 	if d.Cmd == "core" {
-		w.cfg, w.demands = Config{Gather: -1}, false
+		w.cfg, w.demands = core.Config{Gather: -1}, false
 		for _, a := range d.CmdArgs {
 			w.configure(a.Key, strings.Join(a.Vals, ","))
 		}
@@ -110,7 +110,7 @@ func (w *world) configure(key, value string) {
 	}
 	switch key {
 	case "policy":
-		w.cfg.Policy = map[string]Policy{"spread": Spread, "bestfit": BestFit, "pack": Pack}[value]
+		w.cfg.Policy = map[string]core.Policy{"spread": core.Spread, "bestfit": core.BestFit, "pack": core.Pack}[value]
 	case "hold":
 		w.cfg.Hold = d()
 	case "gather":
@@ -147,8 +147,8 @@ func (w *world) number(s string) int {
 }
 
 // task reads: ID RESOURCES [set=S] [priority=N] [ports=N] [policy=P] [backoff=K] [role=R] [accept=R,...] [field:OP:value ...]
-func (w *world) task(f []string) Task {
-	t := Task{Task: offer.Task{ID: offer.TaskID(f[0]), Resources: resource.Must(f[1]), Command: &offer.Command{Value: "true", Shell: true}}}
+func (w *world) task(f []string) core.Task {
+	t := core.Task{Task: offer.Task{ID: offer.TaskID(f[0]), Resources: resource.Must(f[1]), Command: &offer.Command{Value: "true", Shell: true}}}
 	for _, a := range f[2:] {
 		key, value, is := strings.Cut(a, "=")
 		switch {
@@ -156,10 +156,10 @@ func (w *world) task(f []string) Task {
 			parts := append(strings.SplitN(a, ":", 3), "")
 			op, err := core.ParseOperator(parts[1])
 			require.NoError(w.t, err)
-			t.Constraints = append(t.Constraints, Constraint{Field: parts[0], Op: op, Value: parts[2]})
+			t.Constraints = append(t.Constraints, core.Constraint{Field: parts[0], Op: op, Value: parts[2]})
 		case key == "prefer": // FIELD:VALUE
 			field, wanted, _ := strings.Cut(value, ":")
-			t.Preferences = append(t.Preferences, Constraint{Field: field, Op: Is, Value: wanted})
+			t.Preferences = append(t.Preferences, core.Constraint{Field: field, Op: core.Is, Value: wanted})
 		case key == "set":
 			t.Set = value
 		case key == "priority":
@@ -167,12 +167,12 @@ func (w *world) task(f []string) Task {
 		case key == "ports":
 			t.Ports = w.number(value)
 		case key == "policy":
-			t.Policy = map[string]Policy{"spread": Spread, "bestfit": BestFit, "pack": Pack}[value]
+			t.Policy = map[string]core.Policy{"spread": core.Spread, "bestfit": core.BestFit, "pack": core.Pack}[value]
 		case key == "backoff":
 			t.Backoff = value
 		case key == "volume":
 			path, size, _ := strings.Cut(value, ":")
-			t.Volumes = append(t.Volumes, Volume{Path: path, Size: resource.Scalar(1000 * w.number(size))})
+			t.Volumes = append(t.Volumes, core.Volume{Path: path, Size: resource.Scalar(1000 * w.number(size))})
 		case key == "only":
 			t.VolumesOnly = true
 		case key == "home":
@@ -198,7 +198,7 @@ func (w *world) task(f []string) Task {
 		case key == "logs":
 			t.Task.Files = &offer.Files{Logs: true}
 		case key == "directory":
-			t.Process = &Process{Directory: value}
+			t.Process = &core.Process{Directory: value}
 		case key == "private":
 			t.Task.Discovery = &offer.Discovery{Name: "db", Access: offer.AccessCluster}
 		case key == "stop-signal":
@@ -225,9 +225,9 @@ func (w *world) task(f []string) Task {
 		case key == "slave":
 			t.Slave = offer.SlaveID(value)
 		case key == "unreachable":
-			t.Unreachable = &Unreachable{}
+			t.Unreachable = &core.Unreachable{}
 		case key == "never":
-			t.Retry = &Retry{Losses: Never}
+			t.Retry = &core.Retry{Losses: core.Never}
 		default:
 			w.t.Fatalf("task %s is not known", a)
 		}
@@ -292,12 +292,12 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 	}
 	switch d.Cmd {
 	case "group":
-		g := Group{ID: arg("id")}
+		g := core.Group{ID: arg("id")}
 		if n := arg("priority"); n != "" {
 			g.Priority = w.number(n)
 		}
 		if d.HasArg("again") {
-			g.Retry = &Retry{Failures: Forever}
+			g.Retry = &core.Retry{Failures: core.Forever}
 		}
 		for _, line := range strings.Split(d.Input, "\n") {
 			g.Tasks = append(g.Tasks, w.task(strings.Fields(line)))
@@ -306,7 +306,7 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 			w.step(out, SubmittedGroup{Group: g})
 		}
 	case "adopt":
-		w.step(out, Adopted{Task: w.task(f[1:]), At: Placed{Task: offer.TaskID(arg("as")), Attempt: w.number(arg("attempt")), Slave: offer.SlaveID(strings.TrimPrefix(f[0], "nowhere")),
+		w.step(out, Adopted{Task: w.task(f[1:]), At: core.Placed{Task: offer.TaskID(arg("as")), Attempt: w.number(arg("attempt")), Slave: offer.SlaveID(strings.TrimPrefix(f[0], "nowhere")),
 			Hostname: "host-" + f[0]}, State: offer.Running})
 	case "status":
 		var st offer.State
@@ -439,7 +439,7 @@ func show(e Effect) string {
 		if o.Placed.Task != "" {
 			s += fmt.Sprintf(" %s on %s", o.Placed.Task, o.Placed.Slave)
 		}
-		if o.Kind != Launching && o.Kind != Wiped {
+		if o.Kind != core.Launching && o.Kind != core.Wiped {
 			s += " " + o.Status.State.String()
 		}
 		if o.Why != "" {

@@ -3,6 +3,7 @@ package launchercore
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -27,13 +28,13 @@ type searcher struct {
 	got      *allocation
 	count    int // tasks of the set on the best slot's slave
 	score    int64
-	looked   int                   // slots that are large enough
-	good     int                   // acceptable slots without a task of the set
-	rejected [MaxConstraints]int   // slots rejected by each rule
-	unfit    int                   // slots that are large enough, but lack the exact resources
-	unable   int                   // slots whose slave cannot run the task
-	missing  offer.Abilities       // what the last of those lacks
-	example  [MaxConstraints]*slot // the first slot that each rule rejected
+	looked   int                        // slots that are large enough
+	good     int                        // acceptable slots without a task of the set
+	rejected [core.MaxConstraints]int   // slots rejected by each rule
+	unfit    int                        // slots that are large enough, but lack the exact resources
+	unable   int                        // slots whose slave cannot run the task
+	missing  offer.Abilities            // what the last of those lacks
+	example  [core.MaxConstraints]*slot // the first slot that each rule rejected
 }
 
 // search returns the slot that the class's policy prefers. If there is none, it notes why in the
@@ -47,9 +48,9 @@ func (c *Core) search(f *roleIndex, k *class, avoid []offer.SlaveID, tolerated i
 	x.avoid, x.avoided = avoid, false
 	x.tolerated, x.leastMissed = tolerated, missesAll
 	x.count, x.score, x.looked, x.good, x.unfit, x.unable = 0, 0, 0, 0, 0, 0
-	if k.policy != Spread {
+	if k.policy != core.Spread {
 		f.buildOrders(c)
-		if k.policy == Pack {
+		if k.policy == core.Pack {
 			x.searchUsed(f)
 		}
 		if x.best == nil && x.searchOrder(f.byScore.Ascend) {
@@ -167,7 +168,7 @@ func (x *searcher) searchTree(t *tree) {
 		return
 	}
 	start := 0
-	if x.k.policy == Spread {
+	if x.k.policy == core.Spread {
 		start = t.cursor % n
 	}
 	for _, span := range [2][2]int{{start, n}, {0, start}} {
@@ -193,11 +194,11 @@ func (x *searcher) searchTree(t *tree) {
 func (x *searcher) better(s *slot) bool {
 	score := x.f.scoreOf(&s.free)
 	count := 0
-	if x.k.policy == Spread {
+	if x.k.policy == core.Spread {
 		count = x.k.set.slaves.of(string(s.slave))
 		score = -score
 	}
-	if count == 0 && x.k.policy == Spread {
+	if count == 0 && x.k.policy == core.Spread {
 		x.good++
 	}
 	if x.best != nil && (count > x.count || count == x.count && score >= x.score) {

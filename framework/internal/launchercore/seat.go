@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -283,7 +284,7 @@ func (c *Core) takeSeat(u *unit, x *seat) {
 	}
 	x.handed = run.Size()
 	c.seats.handed += x.handed
-	c.emitOutcome(m.outcome(Launching))
+	c.emitOutcome(m.outcome(core.Launching))
 	c.hand(w.slave, w.executor, run)
 	c.recordLaunch(u)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
@@ -48,7 +49,7 @@ type seatWorker struct {
 	seats     int      // that take further calls
 
 	// These fields are set with its first seat.
-	at       Placed
+	at       core.Placed
 	executor offer.ExecutorID
 }
 
@@ -80,7 +81,7 @@ func (c *Core) mayTakeSeat(u *unit) bool {
 
 	hadTrouble := u.suspect || u.history != nil
 	// A launcher of release 14 that takes over repeats a call in a slot, without knowing that it has run.
-	mustNotRepeat := u.retry.Losses != 0 || m.configuredTimeout(c) == Wait
+	mustNotRepeat := u.retry.Losses != 0 || m.configuredTimeout(c) == core.Wait
 	return !hadTrouble && !mustNotRepeat && !m.task.Borrow && !m.task.Patient && fitsKindKey(&m.task.Task)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -15,15 +16,15 @@ import (
 
 // TaskOf returns the ID under which masters and slaves know an attempt. Asked about the attempt of a
 // call in a slot, a master would say that it never ran.
-func TaskOf(at *Placed) offer.TaskID { return cmp.Or(at.Slot, at.Task) }
+func TaskOf(at *core.Placed) offer.TaskID { return cmp.Or(at.Slot, at.Task) }
 
 // TurnOf returns the turn of an attempt in a slot.
-func TurnOf(at *Placed) warmcall.Turn {
+func TurnOf(at *core.Placed) warmcall.Turn {
 	return warmcall.Turn{Slot: at.Slot, Number: at.Turn, Attempt: at.Task}
 }
 
 // adoptSeat follows the adoption of an attempt. The slot of another leader gets no further call.
-func (c *Core) adoptSeat(at *Placed) {
+func (c *Core) adoptSeat(at *core.Placed) {
 	if at.Slot == "" {
 		return
 	}
@@ -36,7 +37,7 @@ func (c *Core) adoptSeat(at *Placed) {
 }
 
 // killAttempt kills the task of an attempt. If that is a slot, no other call can be hit: it gets none.
-func (c *Core) killAttempt(at *Placed, policy *offer.KillPolicy) {
+func (c *Core) killAttempt(at *core.Placed, policy *offer.KillPolicy) {
 	if x := c.seats.byID[at.Slot]; x != nil {
 		c.retire(x)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -14,13 +15,13 @@ import (
 // Workflows that were submitted minutes apart wake together, in any order.
 func TestSeniority_OldWorkflowsShareDemands(t *testing.T) {
 	const workflows = 3000
-	c, err := New(Config{})
+	c, err := New(core.Config{})
 	require.NoError(t, err)
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	c.Step(now, Subscribed{Demands: true}, nil)
 	for i := range workflows {
 		place := 1 + i*1009%workflows
-		step := Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint(place)), Function: "f", Resources: resource.Must("cpus:1")}}
+		step := core.Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint(place)), Function: "f", Resources: resource.Must("cpus:1")}}
 		c.Step(now, Restored{Task: &step, Gated: true, Seniority: Seniority{uint64(place), time.Duration(workflows-place) * time.Minute}}, nil)
 	}
 	require.NoError(t, c.Check())
@@ -34,14 +35,14 @@ func TestSeniority_OldWorkflowsShareDemands(t *testing.T) {
 
 // The tasks of a set with limits share a demand across lanes, so its last task may not be of its lane.
 func TestSeniority_EndedDemandLeavesItsLane(t *testing.T) {
-	c, err := New(Config{})
+	c, err := New(core.Config{})
 	require.NoError(t, err)
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	c.Step(now, Subscribed{Demands: true}, nil)
 	submit := func(id offer.TaskID, set string, s Seniority) {
-		call := Task{Task: offer.Task{ID: id, Function: "f", Resources: resource.Must("cpus:1")}, Set: set}
+		call := core.Task{Task: offer.Task{ID: id, Function: "f", Resources: resource.Must("cpus:1")}, Set: set}
 		if set != "" {
-			call.Constraints = []Constraint{{Field: "hostname", Op: Unique}}
+			call.Constraints = []core.Constraint{{Field: "hostname", Op: core.Unique}}
 		}
 		c.Step(now, Restored{Task: &call, Gated: true, Seniority: s}, nil)
 	}

@@ -1,6 +1,9 @@
 package launchercore
 
-import "github.com/meros-project/meros/framework/internal/warmcall"
+import (
+	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
+)
 
 // A set is the tasks that constraints and Spread count together.
 type set struct {
@@ -30,7 +33,7 @@ func (s *set) changed() {
 // operator.
 type tally struct {
 	field    string
-	op       Operator
+	op       core.Operator
 	counts         // a search may add entries that stay at zero
 	used     int   // values that any task has
 	having   []int // having[n] is how many values n tasks have, for n above 0
@@ -82,7 +85,7 @@ func (c *Core) leaveSet(s *set) {
 }
 
 // tallyFor returns the tally of a field and an operator, and builds it on first use.
-func (s *set) tallyFor(field string, op Operator) *tally {
+func (s *set) tallyFor(field string, op core.Operator) *tally {
 	for _, t := range s.tallies {
 		if t.field == field && t.op == op {
 			return t
@@ -111,7 +114,7 @@ func (s *set) count(m *member, n int) {
 		s.placed, m.setIndex = s.placed[:len(s.placed)-1], 0
 	}
 	s.changed()
-	if m.discounted.has(GroupBy) {
+	if m.discounted.has(core.GroupBy) {
 		s.ungrouped += n
 	}
 	if i := s.slaves.at(string(m.at.Slave)); s.slaves.list[i].n+n == 0 {
@@ -124,7 +127,7 @@ func (s *set) count(m *member, n int) {
 	}
 }
 
-func placedValue(p *Placed, field string) value {
+func placedValue(p *core.Placed, field string) value {
 	return valueOf(field, p.Hostname, p.Domain, p.Attributes)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
@@ -91,14 +92,14 @@ func (u *unit) wake() {
 	}
 }
 
-func (u *unit) saveCarried(p *Progress) {
+func (u *unit) saveCarried(p *core.Progress) {
 	if u.carried != nil {
 		p.Envelope = string(u.carried.Encode())
 		p.Asleep = u.asleep
 	}
 }
 
-func (c *Core) restoreCarried(u *unit, p *Progress) {
+func (c *Core) restoreCarried(u *unit, p *core.Progress) {
 	carried, err := envelope.ParseAttempt([]byte(p.Envelope))
 	if p.Envelope == "" || err != nil { // the function then starts afresh
 		return

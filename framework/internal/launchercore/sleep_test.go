@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
@@ -19,8 +20,8 @@ type sleeper struct {
 	attempt offer.TaskID
 }
 
-func newSleeper(t *testing.T, p Progress) *sleeper {
-	c, err := New(Config{Gather: -1, Retry: Retry{Failures: Forever, Finished: true}})
+func newSleeper(t *testing.T, p core.Progress) *sleeper {
+	c, err := New(core.Config{Gather: -1, Retry: core.Retry{Failures: core.Forever, Finished: true}})
 	require.NoError(t, err)
 	s := &sleeper{world: world{t: t, c: c, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}
 	task := s.task([]string{"call", "cpus:1", "function=f", "backoff=shared"})
@@ -45,7 +46,7 @@ func (s *sleeper) launchAfter(d time.Duration) *envelope.Attempt {
 	return nil
 }
 
-func (s *sleeper) end(state offer.State, data []byte) (last Outcome) {
+func (s *sleeper) end(state offer.State, data []byte) (last core.Outcome) {
 	s.uuid++
 	for _, e := range s.c.Step(s.now, Updated{Status: offer.Status{TaskID: s.attempt, State: state, Data: data, UUID: offer.UUID{s.uuid}}}, nil) {
 		if tell, ok := e.(Tell); ok {
@@ -57,14 +58,14 @@ func (s *sleeper) end(state offer.State, data []byte) (last Outcome) {
 }
 
 func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
-	first := newSleeper(t, Progress{})
+	first := newSleeper(t, core.Progress{})
 	require.NotNil(t, first.launchAfter(0))
 	report := envelope.Report{Kind: envelope.Suspended, Wait: &envelope.Wait{ID: "nap", For: time.Hour}, Progress: &envelope.Progress{Checkpoint: []byte("7")}}
 	outcome := first.end(offer.Killed, report.Encode())
 
 	fixture, err := os.ReadFile("testdata/progress-asleep.json")
 	require.NoError(t, err)
-	var stored Progress
+	var stored core.Progress
 	require.NoError(t, json.Unmarshal(fixture, &stored))
 	require.Equal(t, stored.NotBefore, outcome.Progress.NotBefore)
 
@@ -80,11 +81,11 @@ func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
 }
 
 func TestSleep_EndsAtTheDeadlineOfItsContext(t *testing.T) {
-	sleep := func(s *sleeper, id string, d envelope.Deadline) Outcome {
+	sleep := func(s *sleeper, id string, d envelope.Deadline) core.Outcome {
 		wait := &envelope.Wait{ID: id, For: time.Hour, Deadline: &d}
 		return s.end(offer.Killed, envelope.Report{Kind: envelope.Suspended, Wait: wait}.Encode())
 	}
-	first := newSleeper(t, Progress{})
+	first := newSleeper(t, core.Progress{})
 	require.NotNil(t, first.launchAfter(0))
 	due := first.now.Add(90 * time.Minute).UnixNano()
 	want := []envelope.Answer{{ID: "a", Due: due}, {ID: "b", Signal: envelope.Expired, Due: due}}
@@ -95,7 +96,7 @@ func TestSleep_EndsAtTheDeadlineOfItsContext(t *testing.T) {
 
 	fixture, err := os.ReadFile("testdata/progress-deadline.json")
 	require.NoError(t, err)
-	var stored Progress
+	var stored core.Progress
 	require.NoError(t, json.Unmarshal(fixture, &stored))
 	restored := newSleeper(t, stored)
 	require.Nil(t, restored.launchAfter(time.Hour))
@@ -111,19 +112,19 @@ func TestSleep_EndsAtTheDeadlineOfItsContext(t *testing.T) {
 }
 
 func TestSleep_OtherWaitsFailWithTheCause(t *testing.T) {
-	worn := Progress{Envelope: string(envelope.Attempt{Answers: make([]envelope.Answer, envelope.MaxWaits)}.Encode())}
+	worn := core.Progress{Envelope: string(envelope.Attempt{Answers: make([]envelope.Answer, envelope.MaxWaits)}.Encode())}
 	for cause, wait := range map[string]*envelope.Wait{"children": nil, "signals": {ID: "w", Signal: "go"}, "too often": {ID: "w"}} {
 		s := newSleeper(t, worn)
 		require.NotNil(t, s.launchAfter(0))
 		outcome := s.end(offer.Killed, envelope.Report{Kind: envelope.Suspended, Wait: wait}.Encode())
-		require.Equal(t, Ended, outcome.Kind)
+		require.Equal(t, core.Ended, outcome.Kind)
 		require.Equal(t, offer.Failed, outcome.Status.State)
 		require.Contains(t, envelope.ParseReport(outcome.Status.Data).Text, cause)
 	}
 }
 
 func TestSleep_KeepsTheMarkOfUniqueIDs(t *testing.T) {
-	first := newSleeper(t, Progress{})
+	first := newSleeper(t, core.Progress{})
 	require.NotNil(t, first.launchAfter(0))
 	report := envelope.Report{Kind: envelope.Suspended, Wait: &envelope.Wait{ID: "nap", For: time.Minute}, UniqueIDs: true}
 	outcome := first.end(offer.Killed, report.Encode())

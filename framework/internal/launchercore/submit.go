@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
@@ -54,20 +55,20 @@ func (c *Core) submitGroup(ev SubmittedGroup) {
 }
 
 // admitTask makes the unit of a task, or refuses it.
-func (c *Core) admitTask(t *Task, template uint64, scope taskcheck.Scope) (*unit, *offer.Refusal) {
+func (c *Core) admitTask(t *core.Task, template uint64, scope taskcheck.Scope) (*unit, *offer.Refusal) {
 	if err := cmp.Or(c.validateOnce(t, template, scope), validateSize(t, "Task")); err != nil {
 		return nil, refusal(err)
 	}
 	if r := cmp.Or(c.checkIDFree(string(t.Task.ID)), c.checkCapacity(1), c.checkNotWiping(t)); r != nil {
 		return nil, r
 	}
-	return c.newUnit(string(t.Task.ID), false, []*Task{t}, t.Priority, t.Backoff, t.Retry), nil
+	return c.newUnit(string(t.Task.ID), false, []*core.Task{t}, t.Priority, t.Backoff, t.Retry), nil
 }
 
 // validateOnce is validateTask, which it spares a task whose template has passed recently.
-func (c *Core) validateOnce(t *Task, template uint64, scope taskcheck.Scope) error {
+func (c *Core) validateOnce(t *core.Task, template uint64, scope taskcheck.Scope) error {
 	valid := &c.validTemplates[template%uint64(len(c.validTemplates))]
-	validID := len(t.Task.ID) <= MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
+	validID := len(t.Task.ID) <= core.MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
 	if template != 0 && *valid == template && validID {
 		return nil
 	}
@@ -79,7 +80,7 @@ func (c *Core) validateOnce(t *Task, template uint64, scope taskcheck.Scope) err
 }
 
 // admitGroup makes the unit of a group, or refuses it.
-func (c *Core) admitGroup(g *Group, scope taskcheck.Scope) (*unit, *offer.Refusal) {
+func (c *Core) admitGroup(g *core.Group, scope taskcheck.Scope) (*unit, *offer.Refusal) {
 	if err := validateGroup(g, c.cfg, c.rules, scope); err != nil {
 		return nil, refusal(err)
 	}
@@ -90,7 +91,7 @@ func (c *Core) admitGroup(g *Group, scope taskcheck.Scope) (*unit, *offer.Refusa
 	if r = cmp.Or(r, c.checkCapacity(len(g.Tasks))); r != nil {
 		return nil, r
 	}
-	tasks := make([]*Task, len(g.Tasks))
+	tasks := make([]*core.Task, len(g.Tasks))
 	for i := range tasks {
 		tasks[i] = new(g.Tasks[i])
 	}
@@ -200,12 +201,12 @@ func (c *Core) adopt(ev Adopted) {
 		c.refuse(r)
 		return
 	}
-	u := c.newUnit(string(ev.Task.Task.ID), false, []*Task{&ev.Task}, ev.Task.Priority, ev.Task.Backoff, ev.Task.Retry)
-	c.resume(u, []Placed{ev.At}, ev.State)
+	u := c.newUnit(string(ev.Task.Task.ID), false, []*core.Task{&ev.Task}, ev.Task.Priority, ev.Task.Backoff, ev.Task.Retry)
+	c.resume(u, []core.Placed{ev.At}, ev.State)
 }
 
 // resume records that the members of a unit were launched at these places, and asks for their state.
-func (c *Core) resume(u *unit, at []Placed, state offer.State) {
+func (c *Core) resume(u *unit, at []core.Placed, state offer.State) {
 	number := max(at[0].Attempt, 1)
 	u.attempt = max(u.attempt, number) // a service may have gone back to an earlier attempt
 	u.phase = placed
@@ -225,7 +226,7 @@ func (c *Core) resume(u *unit, at []Placed, state offer.State) {
 	c.setTimer(u)
 }
 
-func validatePlaced(p *Placed) error {
+func validatePlaced(p *core.Placed) error {
 	if err := offer.ValidateID("id", string(p.Task)); err != nil {
 		return invalidField("At.Task", fielderr.Quote(string(p.Task)), "must be the id of an attempt")
 	}
@@ -252,7 +253,7 @@ func refusal(err error) *offer.Refusal {
 }
 
 // newUnit makes a unit of valid tasks, which it keeps. The caller queues it or resumes its attempt.
-func (c *Core) newUnit(id string, group bool, tasks []*Task, priority int, key string, retry *Retry) *unit {
+func (c *Core) newUnit(id string, group bool, tasks []*core.Task, priority int, key string, retry *core.Retry) *unit {
 	c.seq++
 	u := &unit{id: id, group: group, seq: c.seq, priority: priority, backoff: key, retry: c.cfg.Retry, submitted: c.now,
 		preempt: tasks[0].Preempt}

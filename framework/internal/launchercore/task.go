@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskcheck"
@@ -20,12 +21,14 @@ func invalidField(field string, value any, allowed string) *offer.Refusal {
 }
 
 // ValidateGroup checks a group and its members; the error names the field, the value and what is allowed.
-func ValidateGroup(g *Group, cfg Config) error { return validateGroup(g, cfg, nil, taskcheck.New) }
+func ValidateGroup(g *core.Group, cfg core.Config) error {
+	return validateGroup(g, cfg, nil, taskcheck.New)
+}
 
-func validateGroup(g *Group, cfg Config, known map[Constraint]*rule, scope taskcheck.Scope) error {
+func validateGroup(g *core.Group, cfg core.Config, known map[core.Constraint]*rule, scope taskcheck.Scope) error {
 	cfg = configWithDefaults(cfg)
-	if err := offer.ValidateID("id", g.ID); err != nil || len(g.ID) > MaxTaskID {
-		return invalidField("Group.ID", fielderr.Quote(g.ID), fmt.Sprintf("must have 1 to %d bytes without '/', '\\' and control characters, and not be . or ..", MaxTaskID))
+	if err := offer.ValidateID("id", g.ID); err != nil || len(g.ID) > core.MaxTaskID {
+		return invalidField("Group.ID", fielderr.Quote(g.ID), fmt.Sprintf("must have 1 to %d bytes without '/', '\\' and control characters, and not be . or ..", core.MaxTaskID))
 	}
 	if len(g.Tasks) == 0 || len(g.Tasks) > cfg.MaxGroup {
 		return invalidField("Group.Tasks", fmt.Sprintf("of %d", len(g.Tasks)), fmt.Sprintf("must have 1 to %d members", cfg.MaxGroup))
@@ -71,7 +74,7 @@ func validateGroup(g *Group, cfg Config, known map[Constraint]*rule, scope taskc
 }
 
 // ValidateTask checks a task; the error names the field, the value and what is allowed.
-func ValidateTask(t *Task, cfg Config) error {
+func ValidateTask(t *core.Task, cfg core.Config) error {
 	if err := validateTask(t, "Task", configWithDefaults(cfg), nil, taskcheck.New); err != nil {
 		return err
 	}
@@ -79,10 +82,10 @@ func ValidateTask(t *Task, cfg Config) error {
 }
 
 // validateSize checks the size of a task, leaving room for what its placement adds.
-func validateSize(t *Task, path string) error {
-	if n := offercheck.SizeOfTask(&t.Task); n > MaxTaskBytes {
+func validateSize(t *core.Task, path string) error {
+	if n := offercheck.SizeOfTask(&t.Task); n > core.MaxTaskBytes {
 		return offer.Refuse(offer.ReasonInvalidField,
-			fmt.Sprintf("launcher: %s.Task.Data: the task has %d bytes with all that describes it (allowed: at most %d)", path, n, MaxTaskBytes))
+			fmt.Sprintf("launcher: %s.Task.Data: the task has %d bytes with all that describes it (allowed: at most %d)", path, n, core.MaxTaskBytes))
 	}
 	return nil
 }
@@ -95,7 +98,7 @@ func ValidatePrepared(t offer.Task) error {
 }
 
 // validateTask checks a task. Constraints that are known are valid.
-func validateTask(t *Task, path string, cfg Config, known map[Constraint]*rule, scope taskcheck.Scope) error {
+func validateTask(t *core.Task, path string, cfg core.Config, known map[core.Constraint]*rule, scope taskcheck.Scope) error {
 	submitted := &t.Task
 	if cfg.Prepared {
 		submitted = withoutAdjustable(submitted)
@@ -108,21 +111,21 @@ func validateTask(t *Task, path string, cfg Config, known map[Constraint]*rule, 
 		return invalidField(path+".Role", fielderr.Quote(t.Role), roleRule(&cfg, t.Role))
 	case t.Slave != "" && (offer.ValidateID("id", string(t.Slave)) != nil || t.Home != "" && t.Home != t.Slave):
 		return invalidField(path+".Slave", fielderr.Quote(string(t.Slave)), "must be the id of a slave, and that of the task's volumes if it has some")
-	case t.Policy > Pack:
+	case t.Policy > core.Pack:
 		return invalidField(path+".Policy", uint8(t.Policy), "must be Spread, BestFit or Pack (1 to 3), or 0 for the configured one")
 	case t.Attempts < 0 || t.Attempts > 1<<30:
 		return invalidField(path+".Attempts", t.Attempts, "must be a number of attempts")
-	case t.Ports < 0 || t.Ports > MaxPorts:
-		return invalidField(path+".Ports", t.Ports, fmt.Sprintf("must be 0 to %d", MaxPorts))
+	case t.Ports < 0 || t.Ports > core.MaxPorts:
+		return invalidField(path+".Ports", t.Ports, fmt.Sprintf("must be 0 to %d", core.MaxPorts))
 	case len(t.Set) > offer.MaxID || strings.HasPrefix(t.Set, "\x00"):
 		return invalidField(path+".Set", fielderr.Quote(t.Set), fmt.Sprintf("must have at most %d bytes, of which the first is not zero", offer.MaxID))
-	case len(t.Lineage) > MaxLineage:
-		return invalidField(path+".Lineage", fielderr.Quote(t.Lineage), fmt.Sprintf("must have at most %d bytes", MaxLineage))
-	case len(t.Constraints) > MaxConstraints:
-		return invalidField(path+".Constraints", fmt.Sprintf("of %d", len(t.Constraints)), fmt.Sprintf("must be at most %d", MaxConstraints))
+	case len(t.Lineage) > core.MaxLineage:
+		return invalidField(path+".Lineage", fielderr.Quote(t.Lineage), fmt.Sprintf("must have at most %d bytes", core.MaxLineage))
+	case len(t.Constraints) > core.MaxConstraints:
+		return invalidField(path+".Constraints", fmt.Sprintf("of %d", len(t.Constraints)), fmt.Sprintf("must be at most %d", core.MaxConstraints))
 	}
-	if len(t.AcceptedRoles) > MaxAcceptedRoles {
-		return invalidField(path+".AcceptedRoles", fmt.Sprintf("of %d", len(t.AcceptedRoles)), fmt.Sprintf("must be at most %d", MaxAcceptedRoles))
+	if len(t.AcceptedRoles) > core.MaxAcceptedRoles {
+		return invalidField(path+".AcceptedRoles", fmt.Sprintf("of %d", len(t.AcceptedRoles)), fmt.Sprintf("must be at most %d", core.MaxAcceptedRoles))
 	}
 	for i, r := range t.AcceptedRoles {
 		if err := resource.ValidateRole(r); err != nil {
@@ -170,10 +173,10 @@ func withoutAdjustable(task *offer.Task) *offer.Task {
 	return t
 }
 
-func validateOrder(path string, priority int, backoff string, r *Retry) error {
+func validateOrder(path string, priority int, backoff string, r *core.Retry) error {
 	switch {
-	case priority > MaxPriority || priority < -MaxPriority:
-		return invalidField(path+".Priority", priority, fmt.Sprintf("must be %d to %d", -MaxPriority, MaxPriority))
+	case priority > core.MaxPriority || priority < -core.MaxPriority:
+		return invalidField(path+".Priority", priority, fmt.Sprintf("must be %d to %d", -core.MaxPriority, core.MaxPriority))
 	case len(backoff) > offer.MaxID || strings.HasPrefix(backoff, "\x00"):
 		return invalidField(path+".Backoff", fielderr.Quote(backoff), fmt.Sprintf("must have at most %d bytes, of which the first is not zero", offer.MaxID))
 	case r != nil:
@@ -184,8 +187,8 @@ func validateOrder(path string, priority int, backoff string, r *Retry) error {
 
 // validateRun checks a task as a session will see it, once it has so many more ports.
 func validateRun(path string, t *offer.Task, ports int, scope taskcheck.Scope) error {
-	if len(t.ID) > MaxTaskID {
-		return invalidField(path+".Task.ID", fielderr.Quote(string(t.ID)), fmt.Sprintf("must have 1 to %d bytes", MaxTaskID))
+	if len(t.ID) > core.MaxTaskID {
+		return invalidField(path+".Task.ID", fielderr.Quote(string(t.ID)), fmt.Sprintf("must have 1 to %d bytes", core.MaxTaskID))
 	}
 	if warmcall.IsSlot(t.ID) && scope == taskcheck.New {
 		return invalidField(path+".Task.ID", fielderr.Quote(string(t.ID)), fmt.Sprintf("must not begin with %q", warmcall.SlotPrefix))
@@ -207,7 +210,7 @@ func validateRun(path string, t *offer.Task, ports int, scope taskcheck.Scope) e
 const notInWarmCall = ": is set in a warm call, which shares its worker's process (allowed: without Options.Warm)"
 
 // validateWarm refuses a new warm call with a field that its worker would ignore.
-func validateWarm(t *Task, path string, scope taskcheck.Scope) error {
+func validateWarm(t *core.Task, path string, scope taskcheck.Scope) error {
 	fields := warmcall.IgnoredFields(&t.Task)
 	if len(fields) == 0 || scope == taskcheck.Stored {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
@@ -28,7 +29,7 @@ type unit struct {
 	workflow  uint64 // Seniority.Place
 	priority  int
 	backoff   string // Task.Backoff; empty if the unit has its own delay
-	retry     Retry
+	retry     core.Retry
 	role      string
 	members   []*member
 	preempt   bool
@@ -82,13 +83,13 @@ type unit struct {
 // A member is one task of a unit.
 type member struct {
 	unit     *unit
-	task     *Task
+	task     *core.Task
 	class    *class
 	setIndex int // its position in set.placed plus 1; zero if it is not placed
 
-	at               Placed     // the current or last attempt
-	build            string     // see Outcome.Build
-	lastUUID         offer.UUID // the last status applied, to ignore repeats
+	at               core.Placed // the current or last attempt
+	build            string      // see Outcome.Build
+	lastUUID         offer.UUID  // the last status applied, to ignore repeats
 	state            offer.State
 	discounted       operatorSet       // of the constraints that ignore it
 	hasStatus        bool              // a status other than TASK_UNKNOWN has arrived
@@ -112,7 +113,7 @@ func (m *member) isLive() bool { return m.at.Task != "" && !m.ended }
 
 // A replacedAttempt was given up, and may still run.
 type replacedAttempt struct {
-	at     Placed
+	at     core.Placed
 	task   offer.TaskID
 	group  string
 	member *member // the member that may resume it; nil once another attempt has taken its place
@@ -241,8 +242,8 @@ func (c *Core) dequeue(u *unit) {
 }
 
 // outcome returns an outcome with the fields that every kind has.
-func (m *member) outcome(k Kind) Outcome {
-	o := Outcome{Kind: k, Task: m.task.Task.ID, Placed: m.at, Failures: m.unit.failures, Losses: m.unit.losses,
+func (m *member) outcome(k core.Kind) core.Outcome {
+	o := core.Outcome{Kind: k, Task: m.task.Task.ID, Placed: m.at, Failures: m.unit.failures, Losses: m.unit.losses,
 		MemoryRetries: m.unit.memoryRetries, Build: m.build}
 	if m.unit.group {
 		o.Group = m.unit.id

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -36,7 +37,7 @@ func (m *member) giveUpAt(c *Core) time.Time {
 		}
 		return at
 	case !m.unreachableSince.IsZero():
-		if replace := m.unreachableTimeout(c); replace != Wait {
+		if replace := m.unreachableTimeout(c); replace != core.Wait {
 			return m.unreachableSince.Add(replace)
 		}
 	}
@@ -54,8 +55,8 @@ func (m *member) mayAbandon() bool {
 func (m *member) unreachableTimeout(c *Core) time.Duration {
 	replace := m.configuredTimeout(c)
 	lease := m.task.Task.Lease
-	if replace == Wait || isResident(m.task) || lease > 0 && m.state == offer.Unreachable {
-		return Wait
+	if replace == core.Wait || isResident(m.task) || lease > 0 && m.state == offer.Unreachable {
+		return core.Wait
 	}
 	if replace == 0 {
 		replace = m.defaultTimeout(c)
@@ -77,7 +78,7 @@ func (m *member) configuredTimeout(c *Core) time.Duration {
 // startsOnce reports whether a single task has forbidden a second attempt, and no setting overrides that.
 func (m *member) startsOnce(c *Core) bool {
 	u := m.unit
-	return u.retry.Losses == Never && !u.group && !m.task.Task.Endless && m.configuredTimeout(c) == 0
+	return u.retry.Losses == core.Never && !u.group && !m.task.Task.Endless && m.configuredTimeout(c) == 0
 }
 
 // defaultTimeout is unreachableTimeout for a task whose settings give no time.
@@ -85,18 +86,18 @@ func (m *member) defaultTimeout(c *Core) time.Duration {
 	// Without a lease the attempt may yet succeed, so it can be neither repeated nor reported as lost.
 	u := m.unit
 	if m.startsOnce(c) && !u.killed && m.task.Task.Lease == 0 {
-		return Wait
+		return core.Wait
 	}
 
 	writesToHost := func(v offer.Volume) bool { return v.HostPath != "" && !v.ReadOnly }
 	leavesDataBehind := m.task.Task.Endless && slices.ContainsFunc(m.task.Task.Volumes, writesToHost)
 	// Where losses are final, a wrong guess wastes more than the task's running time. A
 	// task that is being killed gets the full time too, because no replacement waits for it.
-	if leavesDataBehind || u.retry.Losses == Never || u.killed {
-		return DefaultReplace
+	if leavesDataBehind || u.retry.Losses == core.Never || u.killed {
+		return core.DefaultReplace
 	}
 
-	replace := DefaultReplace
+	replace := core.DefaultReplace
 	if !m.at.Launched.IsZero() {
 		replace = min(max(m.unreachableSince.Sub(m.at.Launched)/10, 0), replace)
 	}
@@ -113,7 +114,7 @@ func (m *member) defaultTimeout(c *Core) time.Duration {
 func (m *member) isMovableService(c *Core) bool {
 	t := m.task
 	tied := isResident(t) || t.Slave != "" || m.unit.group
-	exclusive := t.Task.Lease > 0 || m.unit.retry.Losses == Never
+	exclusive := t.Task.Lease > 0 || m.unit.retry.Losses == core.Never
 	ownWait := t.Unreachable != nil || c.cfg.Unreachable.Replace != 0
 	stays := tied || exclusive || ownWait
 	return t.Task.Endless && !stays && !m.unit.gated
@@ -149,7 +150,7 @@ func (c *Core) replaceUnreachable(m *member) {
 	}
 	c.leaveSlave(m)
 	m.status = &st
-	o := m.outcome(Replacing)
+	o := m.outcome(core.Replacing)
 	o.Status = st
 	c.emitOutcome(o)
 	u.reconcileAt, u.killAt = time.Time{}, time.Time{}
@@ -157,7 +158,7 @@ func (c *Core) replaceUnreachable(m *member) {
 }
 
 // rememberReplaced records an attempt that was given up, and may still run.
-func (c *Core) rememberReplaced(m *member, at Placed) *replacedAttempt {
+func (c *Core) rememberReplaced(m *member, at core.Placed) *replacedAttempt {
 	c.seq++
 	s := &replacedAttempt{at: at, lease: m.task.Task.Lease, seq: c.seq, policy: m.unit.policy, task: m.task.Task.ID}
 	if m.unit.group {
@@ -174,7 +175,7 @@ func (c *Core) rememberReplaced(m *member, at Placed) *replacedAttempt {
 }
 
 // restoreReplaced lets a service's attempt that an earlier process has replaced resume here too.
-func (c *Core) restoreReplaced(m *member, at Placed) {
+func (c *Core) restoreReplaced(m *member, at core.Placed) {
 	if !m.isMovableService(c) || validatePlaced(&at) != nil || c.checkAttemptFree(at.Task) != nil {
 		return
 	}
@@ -198,7 +199,7 @@ func (m *member) giveUpOld() {
 func (c *Core) handleUnknownStatus(st *offer.Status) {
 	s := c.replaced[st.TaskID]
 	endedOrUnreachable := st.State.Terminal() || st.State == offer.Unreachable || st.State == offer.Unknown
-	o := Outcome{Kind: Stranger, Task: st.TaskID, Status: *st} // an unknown or a replaced task
+	o := core.Outcome{Kind: core.Stranger, Task: st.TaskID, Status: *st} // an unknown or a replaced task
 	switch {
 	case s == nil:
 		c.emitOutcome(o)
@@ -256,7 +257,7 @@ func (c *Core) resumeInPlaceOfReplacement(s *replacedAttempt, st *offer.Status) 
 	replacement := m.at
 	c.leaveSlave(m)
 	u.reconcileAt, u.killAt = time.Time{}, time.Time{}
-	o := m.outcome(Replacing)
+	o := m.outcome(core.Replacing)
 	o.Status = offer.Status{TaskID: replacement.Task, SlaveID: replacement.Slave, State: offer.Killing, Time: c.now}
 	o.Why = "the attempt that it was to replace has returned"
 	c.emitOutcome(o)
@@ -294,7 +295,7 @@ func (c *Core) resumeReplaced(s *replacedAttempt, st *offer.Status) {
 	c.indexAttempt(m)
 	c.slaves[m.at.Slave]++
 	m.class.set.count(m, 1)
-	o := m.outcome(Returned)
+	o := m.outcome(core.Returned)
 	o.Status = *st
 	if st.State.Terminal() { // the end is an outcome of its own
 		o.Status = offer.Status{TaskID: st.TaskID, SlaveID: st.SlaveID, State: offer.Running, Time: st.Time}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -66,7 +67,7 @@ func (c *Core) recordFinalFailure(u *unit) {
 }
 
 // clearFailingSlave follows a success of the role. An attempt from before the failures says nothing.
-func (c *Core) clearFailingSlave(role string, at *Placed) {
+func (c *Core) clearFailingSlave(role string, at *core.Placed) {
 	disproved := func(f failingSlave) bool { return f.slave == at.Slave && !at.Launched.Before(f.first) }
 	if list := c.failingSlaves[role]; len(list) > 0 {
 		c.failingSlaves[role] = slices.DeleteFunc(list, disproved)

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/offer"
 )
@@ -185,7 +186,7 @@ func TestUsedLast_IgnoresSomeFailures(t *testing.T) {
 
 	t.Run("UnknownHost", func(t *testing.T) {
 		w := newUsedLastWorld(t)
-		adopted := Adopted{Task: w.task([]string{"old", "cpus:1", "role=a"}), At: Placed{Task: "old", Attempt: 1, Slave: "s-1"}, State: offer.Running}
+		adopted := Adopted{Task: w.task([]string{"old", "cpus:1", "role=a"}), At: core.Placed{Task: "old", Attempt: 1, Slave: "s-1"}, State: offer.Running}
 		w.step(&strings.Builder{}, adopted)
 		w.do("status", "old FAILED")
 		w.fail(3, "s-1", "a")

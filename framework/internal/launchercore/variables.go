@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
@@ -31,14 +32,14 @@ func (u *unit) fillVariables(t *offer.Task) {
 		t.Command.Environment = slices.Clone(t.Command.Environment)
 		t.Command.Environment[i].Value = value
 	}
-	if i := placeholderIndex(t.Command, HostsVariable); i >= 0 {
+	if i := placeholderIndex(t.Command, core.HostsVariable); i >= 0 {
 		hosts := make([]string, len(u.members))
 		for rank, m := range u.members {
 			hosts[rank] = hostFor(&m.at, t.Command)
 		}
 		set(i, strings.Join(hosts, ","))
 	}
-	if i, at := placeholderIndex(t.Command, LeaderVariable), &u.members[0].at; i >= 0 && len(at.Ports) > 0 {
+	if i, at := placeholderIndex(t.Command, core.LeaderVariable), &u.members[0].at; i >= 0 && len(at.Ports) > 0 {
 		set(i, fmt.Sprint(reachableHost(at), ":", at.Ports[0]))
 	}
 }
@@ -47,7 +48,7 @@ func (u *unit) fillVariables(t *offer.Task) {
 const hostAttribute = "meros.host"
 
 // hostFor returns a member's entry in HostsVariable. A job of sbatch needs a different name for each slave.
-func hostFor(p *Placed, c *offer.Command) string {
+func hostFor(p *core.Placed, c *offer.Command) string {
 	for _, a := range p.Attributes {
 		if a.Name == hostAttribute && a.Text != "" && c.Value != jobvars.SlurmAgent {
 			return a.Text
@@ -58,7 +59,7 @@ func hostFor(p *Placed, c *offer.Command) string {
 
 // appendKeyRequest adds the request of a task that asks for its group's key.
 func (u *unit) appendKeyRequest(requests []KeyRequest, t *offer.Task) []KeyRequest {
-	if placeholderIndex(t.Command, KeyVariable) < 0 {
+	if placeholderIndex(t.Command, core.KeyVariable) < 0 {
 		return requests
 	}
 	// The time keeps apart groups that use an ID one after the other, perhaps of different tenants.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -23,7 +24,7 @@ type joiner struct {
 }
 
 func newJoiner(t *testing.T) *joiner {
-	c, err := New(Config{JoinRoles: true})
+	c, err := New(core.Config{JoinRoles: true})
 	require.NoError(t, err)
 	j := &joiner{t: t, c: c, now: time.Unix(1e9, 0), declared: map[offer.DemandID]bool{}}
 	j.step(Subscribed{Demands: true})
@@ -67,7 +68,7 @@ func (j *joiner) wait(d time.Duration) {
 }
 
 func (j *joiner) submit(role, id, resources string, priority int) {
-	j.step(Submitted{Task: Task{Role: role, Priority: priority,
+	j.step(Submitted{Task: core.Task{Role: role, Priority: priority,
 		Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must(resources), Command: &offer.Command{Value: "true"}}}})
 }
 

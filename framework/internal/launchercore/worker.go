@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -26,7 +27,7 @@ const (
 )
 
 // functionOf returns the name of the function that a task calls, if any.
-func functionOf(t *Task) string {
+func functionOf(t *core.Task) string {
 	if !warmcall.Is(&t.Task) {
 		return t.Task.Function
 	}

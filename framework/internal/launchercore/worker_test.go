@@ -7,12 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
 // After a bad deploy every call crashes its worker, so the number of suspects never falls by itself.
 func TestWorker_ManyCrashingCallsAllFail(t *testing.T) {
-	c, err := New(Config{Gather: -1})
+	c, err := New(core.Config{Gather: -1})
 	require.NoError(t, err)
 	w := &world{t: t, c: c, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	var running []offer.TaskID
@@ -29,7 +30,7 @@ func TestWorker_ManyCrashingCallsAllFail(t *testing.T) {
 					running, workers[task.Executor.ID] = append(running, task.ID), true
 				}
 			case Tell:
-				if e.Outcome.Kind == Ended {
+				if e.Outcome.Kind == core.Ended {
 					failed++
 				}
 			}

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	stored "github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -25,7 +25,7 @@ func (p *batchJobPage) addFiles(s *Server, r *http.Request, ref offer.FileRef) {
 	}
 	answer := &bufferedAnswer{header: http.Header{}}
 	s.serveStored(answer, r, string(ref), "")
-	tree, err := stored.ParseTree(answer.Bytes())
+	tree, err := files.ParseTree(answer.Bytes())
 	if err != nil || cmp.Or(answer.status, http.StatusOK) != http.StatusOK {
 		p.Problem = "The job's files cannot be read from the file store."
 	}
@@ -42,12 +42,12 @@ func (p *batchJobPage) addFiles(s *Server, r *http.Request, ref offer.FileRef) {
 
 // serveStored answers with a tree, or a file in it, as the file store does for this reader.
 func (s *Server) serveStored(w http.ResponseWriter, r *http.Request, ref, file string) {
-	if _, err := stored.Parse(offer.FileRef(ref)); err != nil || s.src.Files == nil {
+	if _, err := files.Parse(offer.FileRef(ref)); err != nil || s.src.Files == nil {
 		replyError(w, failf(http.StatusBadRequest, "The parameter ref is %.40q (allowed: a reference to stored files).", ref))
 		return
 	}
 	r = r.Clone(r.Context())
-	r.URL = &url.URL{Path: stored.Path + "/" + ref}
+	r.URL = &url.URL{Path: files.Path + "/" + ref}
 	if file != "" {
 		r.URL.RawQuery = url.Values{"path": {file}}.Encode()
 	}

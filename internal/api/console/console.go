@@ -25,7 +25,7 @@ import (
 )
 
 //go:embed static templates
-var files embed.FS
+var embedded embed.FS
 
 const (
 	// maxRequests bounds the pages, actions and downloads in flight, and maxStreams the live pages
@@ -47,7 +47,7 @@ type Server struct {
 	pace              pacer
 	snapshots         snapshots
 	masters           masters
-	history           history
+	history           sampleHistory
 	statuses          statusLog
 	meters            meters
 }
@@ -174,7 +174,7 @@ func (s *Server) setHeaders(w http.ResponseWriter, r *http.Request) {
 }
 
 func serveStatic(w http.ResponseWriter, r *http.Request, name string) {
-	content, err := files.ReadFile("static/" + name)
+	content, err := embedded.ReadFile("static/" + name)
 	if err != nil {
 		http.NotFound(w, r)
 		return

@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
-	taskhistory "github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/internal/storage/history"
 )
 
 // noteHeader has a sentence about a download, which the script shows.
@@ -64,7 +64,7 @@ func (s sandbox) kept(file string) (data []byte, cut, ok bool) {
 	if s.err == nil || !isStream(file) {
 		return nil, false, false
 	}
-	key := taskhistory.Key{Slave: s.task.Slave, Framework: s.task.Framework, ID: s.task.ID}
+	key := history.Key{Slave: s.task.Slave, Framework: s.task.Framework, ID: s.task.ID}
 	data, cut, err := s.q.s.src.KeptOutput(s.q.Context(), key, file)
 	return data, cut, err == nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	taskhistory "github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -24,7 +24,7 @@ const (
 )
 
 // askHistory asks the slaves for ended tasks that the reader may see.
-func (q *request) askHistory(query taskhistory.Query) (taskhistory.Result, error) {
+func (q *request) askHistory(query history.Query) (history.Result, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), historyTimeout)
 	defer cancel()
 	began := time.Now()
@@ -33,7 +33,7 @@ func (q *request) askHistory(query taskhistory.Query) (taskhistory.Result, error
 }
 
 // missingNote says which slaves have not contributed to a result. It is empty if all have.
-func (q *request) missingNote(missing []taskhistory.Missing) string {
+func (q *request) missingNote(missing []history.Missing) string {
 	if len(missing) == 0 {
 		return ""
 	}
@@ -51,7 +51,7 @@ func (q *request) missingNote(missing []taskhistory.Missing) string {
 }
 
 // taskOf returns a record in the form of the leader's own tasks, without the address of its slave.
-func taskOf(r *taskhistory.Record) *mastercore.Task {
+func taskOf(r *history.Record) *mastercore.Task {
 	t := &mastercore.Task{ID: r.ID, Name: r.Name, Framework: r.Framework, Slave: r.Slave, Executor: r.Executor, Role: r.Role, Labels: r.Labels,
 		State: r.State, Latest: r.State, Ended: true,
 		Status: offer.Status{TaskID: r.ID, SlaveID: r.Slave, State: r.State, Reason: r.Reason, Message: r.Message, Time: r.Ended, Exit: r.Exit}}
@@ -62,7 +62,7 @@ func taskOf(r *taskhistory.Record) *mastercore.Task {
 }
 
 // recordRow is taskRow for a record, whose framework the leader may have forgotten.
-func (q *request) recordRow(r *taskhistory.Record) taskRow {
+func (q *request) recordRow(r *history.Record) taskRow {
 	row := q.taskRow(taskOf(r))
 	if r.FrameworkName != "" && row.FrameworkName == string(r.Framework) {
 		row.FrameworkName = r.FrameworkName
@@ -78,7 +78,7 @@ type runFacts struct {
 	Exit, Reason              string
 }
 
-func factsOf(r *taskhistory.Record) runFacts {
+func factsOf(r *history.Record) runFacts {
 	f := runFacts{Command: jobclient.ShortCommand(r.Command), Function: r.Function, Started: r.Started, Ended: r.Ended}
 	if !r.Started.IsZero() && !r.Ended.IsZero() {
 		f.Took = span(max(0, r.Ended.Sub(r.Started)))

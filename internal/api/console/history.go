@@ -20,19 +20,19 @@ type sample struct {
 	total, used resource.Quantities
 }
 
-// history holds the samples that this master took while it led, oldest first.
-type history struct {
+// sampleHistory holds the samples that this master took while it led, oldest first.
+type sampleHistory struct {
 	mu      sync.Mutex
 	samples []sample
 }
 
-func (h *history) add(s sample) {
+func (h *sampleHistory) add(s sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.samples = append(slices.DeleteFunc(h.samples, func(old sample) bool { return s.at.Sub(old.at) > historySpan }), s)
 }
 
-func (h *history) all() []sample {
+func (h *sampleHistory) all() []sample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.samples)

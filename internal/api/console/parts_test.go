@@ -171,7 +171,7 @@ func TestAPIOfRefusesOddAddresses(t *testing.T) {
 
 func TestHistoryKeepsAnHour(t *testing.T) {
 	t.Parallel()
-	var h history
+	var h sampleHistory
 	start := time.Now()
 	for i := range 1000 {
 		h.add(sample{at: start.Add(time.Duration(i) * sampleEvery)})

@@ -16,10 +16,10 @@ import (
 const buildTimeout = 4 * time.Second
 
 func parseTemplates() map[string]*template.Template {
-	base := template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/layout.html", "templates/parts.html"))
+	base := template.Must(template.New("").Funcs(templateFuncs()).ParseFS(embedded, "templates/layout.html", "templates/parts.html"))
 	all := map[string]*template.Template{}
 	for _, p := range pages() {
-		all[p.name] = template.Must(template.Must(base.Clone()).ParseFS(files, "templates/"+p.name+".html"))
+		all[p.name] = template.Must(template.Must(base.Clone()).ParseFS(embedded, "templates/"+p.name+".html"))
 	}
 	return all
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	taskhistory "github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -53,7 +53,7 @@ func (q *request) task() (*mastercore.Task, access.Object, error) {
 
 // taskAndRecord is task. It asks the slaves for a task that the leader has forgotten, and then also
 // returns its record.
-func (q *request) taskAndRecord() (*mastercore.Task, *taskhistory.Record, access.Object, error) {
+func (q *request) taskAndRecord() (*mastercore.Task, *history.Record, access.Object, error) {
 	framework, id := offer.FrameworkID(q.param("framework")), offer.TaskID(q.query.Get("id"))
 	var found *mastercore.Task
 	var object access.Object
@@ -74,10 +74,10 @@ func (q *request) taskAndRecord() (*mastercore.Task, *taskhistory.Record, access
 		object.Task, object.Slave = id, found.Slave
 		return found, nil, object, nil
 	}
-	var result taskhistory.Result
+	var result history.Result
 	if framework != "" && id != "" {
 		var err error
-		if result, err = q.askHistory(taskhistory.Query{Framework: framework, ID: id, Limit: 1}); err != nil {
+		if result, err = q.askHistory(history.Query{Framework: framework, ID: id, Limit: 1}); err != nil {
 			return nil, nil, object, err
 		}
 	}
@@ -96,7 +96,7 @@ func (q *request) taskAndRecord() (*mastercore.Task, *taskhistory.Record, access
 // describe asks the task's slave for its command and, after its end, its usage.
 func (p *taskPage) describe(q *request) {
 	t := p.Task
-	result, err := q.askHistory(taskhistory.Query{Framework: t.Framework, Slave: t.Slave, ID: t.ID, Live: !t.Latest.Terminal(), Limit: 1})
+	result, err := q.askHistory(history.Query{Framework: t.Framework, Slave: t.Slave, ID: t.ID, Live: !t.Latest.Terminal(), Limit: 1})
 	if p.RunNote = q.missingNote(result.Missing); err != nil {
 		p.RunNote = failureOf(err).Message
 	}
@@ -137,7 +137,7 @@ func buildTask(q *request) (any, error) {
 		if p.CanRead {
 			return message
 		}
-		return taskhistory.WithoutStderr(message)
+		return history.WithoutStderr(message)
 	}
 	if t.State.Terminal() || t.State == offer.Unreachable {
 		if p.Outcome = visible(t.Status.Message); p.Outcome == "" && t.Status.Exit != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	taskhistory "github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -102,7 +102,7 @@ func buildTasks(q *request) (any, error) {
 	if p.Since != "" && !slices.Contains(p.Ages, p.Since) {
 		p.Ages = append(p.Ages, p.Since)
 	}
-	query := taskhistory.Query{Framework: p.FrameworkID, Role: p.Role, Words: words, Hostname: q.hostname, Failed: state == "failed",
+	query := history.Query{Framework: p.FrameworkID, Role: p.Role, Words: words, Hostname: q.hostname, Failed: state == "failed",
 		State: map[string]offer.State{"finished": offer.Finished, "killed": offer.Killed}[state]}
 	var errSince, errUntil error
 	query.Since, errSince = q.moment("since")
@@ -117,9 +117,9 @@ func buildTasks(q *request) (any, error) {
 		return !t.State.Terminal() && inState(t, state) && p.Since+p.Until == "" &&
 			(p.Role == "" || t.Role == p.Role || resource.IsDescendant(t.Role, p.Role)) && isFound(t)
 	})
-	var ended taskhistory.Result
+	var ended history.Result
 	if state == "" || query.Failed || query.State.Terminal() {
-		query.Limit = min(max(page*pageSize-active.total, 1), taskhistory.MaxLimit)
+		query.Limit = min(max(page*pageSize-active.total, 1), history.MaxLimit)
 		if ended, err = q.askHistory(query); err != nil {
 			return nil, err
 		}
@@ -136,7 +136,7 @@ func buildTasks(q *request) (any, error) {
 		}
 	}
 	p.More, p.Missing, p.Pager = ended.Next != nil, q.missingNote(ended.Missing), q.pager(page, active.total+len(ended.Records))
-	if p.More && p.Pager.Next == "" && query.Limit < taskhistory.MaxLimit {
+	if p.More && p.Pager.Next == "" && query.Limit < history.MaxLimit {
 		p.Pager.Next = q.with("page", strconv.Itoa(page+1))
 	}
 	hits := active.sorted()
@@ -166,7 +166,7 @@ func (q *request) taskSearch(words search) func(*mastercore.TaskBrief) bool {
 
 // moment returns a parameter that is a time in UTC or an age. It is zero if the parameter is absent.
 func (q *request) moment(name string) (time.Time, error) {
-	t, err := taskhistory.ParseTime(q.param(name), q.now.UTC())
+	t, err := history.ParseTime(q.param(name), q.now.UTC())
 	if err != nil {
 		return t, failf(http.StatusBadRequest, "The parameter %s is %.40q, and %v.", name, q.param(name), err)
 	}
@@ -215,7 +215,7 @@ func (q *request) topTasks(framework offer.FrameworkID, wanted int, keep func(*m
 func (q *request) taskRow(t *mastercore.Task) taskRow {
 	return taskRow{ID: t.ID, Name: cmp.Or(t.Name, string(t.ID)), Link: link("task", "framework", t.Framework, "id", t.ID),
 		Framework: t.Framework, FrameworkName: q.frameworkName(t.Framework), Slave: t.Slave, Hostname: q.hostname(t.Slave), Role: t.Role,
-		Resources: amounts(taskhistory.Amounts(t.Resources)),
+		Resources: amounts(history.Amounts(t.Resources)),
 		Badge:     stateBadge(t.Latest, t.Status.Healthy != nil && !*t.Status.Healthy), Time: t.Status.Time}
 }
 

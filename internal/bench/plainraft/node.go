@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-	boltstore "github.com/hashicorp/raft-boltdb/v2"
+	hraft "github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 const (
@@ -22,15 +22,15 @@ const (
 
 // A Node is one member of a cluster. Its methods are safe for concurrent use.
 type Node struct {
-	raft      *raft.Raft
-	store     *boltstore.BoltStore
-	transport *raft.NetworkTransport
+	raft      *hraft.Raft
+	store     *raftboltdb.BoltStore
+	transport *hraft.NetworkTransport
 	applied   counter
 }
 
 // Start starts one node for each folder, on loopback, as one cluster. They must be stopped; after an error none is left.
 func Start(dirs []string) (nodes []*Node, err error) {
-	var first raft.Configuration
+	var first hraft.Configuration
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, Stop(nodes))
@@ -38,12 +38,12 @@ func Start(dirs []string) (nodes []*Node, err error) {
 		}
 	}()
 	for i := range dirs {
-		t, err := raft.NewTCPTransport("127.0.0.1:0", nil, pool, ioTimeout, io.Discard)
+		t, err := hraft.NewTCPTransport("127.0.0.1:0", nil, pool, ioTimeout, io.Discard)
 		if err != nil {
 			return nodes, err
 		}
 		nodes = append(nodes, &Node{transport: t})
-		first.Servers = append(first.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n-", i)), Address: t.LocalAddr()})
+		first.Servers = append(first.Servers, hraft.Server{ID: hraft.ServerID(fmt.Sprint("n-", i)), Address: t.LocalAddr()})
 	}
 	for i, dir := range dirs {
 		if err := nodes[i].start(dir, first.Servers[i].ID, first); err != nil {
@@ -53,30 +53,30 @@ func Start(dirs []string) (nodes []*Node, err error) {
 	return nodes, nil
 }
 
-func (n *Node) start(dir string, id raft.ServerID, first raft.Configuration) (err error) {
-	if n.store, err = boltstore.NewBoltStore(filepath.Join(dir, "raft.db")); err != nil {
+func (n *Node) start(dir string, id hraft.ServerID, first hraft.Configuration) (err error) {
+	if n.store, err = raftboltdb.NewBoltStore(filepath.Join(dir, "raft.db")); err != nil {
 		return err
 	}
-	logs, err := raft.NewLogCache(cached, n.store)
+	logs, err := hraft.NewLogCache(cached, n.store)
 	if err != nil {
 		return err
 	}
-	snaps, err := raft.NewFileSnapshotStore(dir, snapshots, io.Discard)
+	snaps, err := hraft.NewFileSnapshotStore(dir, snapshots, io.Discard)
 	if err != nil {
 		return err
 	}
-	conf := raft.DefaultConfig()
+	conf := hraft.DefaultConfig()
 	conf.LocalID = id
 	conf.Logger = hclog.NewNullLogger()
-	if err := raft.BootstrapCluster(conf, n.store, n.store, snaps, n.transport, first); err != nil {
+	if err := hraft.BootstrapCluster(conf, n.store, n.store, snaps, n.transport, first); err != nil {
 		return err
 	}
-	n.raft, err = raft.NewRaft(conf, &n.applied, logs, n.store, snaps, n.transport)
+	n.raft, err = hraft.NewRaft(conf, &n.applied, logs, n.store, snaps, n.transport)
 	return err
 }
 
 // Leads reports whether this node leads.
-func (n *Node) Leads() bool { return n.raft.State() == raft.Leader }
+func (n *Node) Leads() bool { return n.raft.State() == hraft.Leader }
 
 // Apply appends an entry and returns when it is committed and applied, or has failed.
 func (n *Node) Apply(entry []byte) error { return n.raft.Apply(entry, 0).Error() }
@@ -86,7 +86,7 @@ func (n *Node) Applied() int64 { return n.applied.entries.Load() }
 
 // Stop stops the nodes. It waits for disks that hang.
 func Stop(nodes []*Node) error {
-	var stopping []raft.Future
+	var stopping []hraft.Future
 	for _, n := range nodes {
 		if n.raft != nil {
 			stopping = append(stopping, n.raft.Shutdown())
@@ -109,13 +109,13 @@ func Stop(nodes []*Node) error {
 // A counter is the state machine that costs least.
 type counter struct{ entries atomic.Int64 }
 
-// Apply implements raft.FSM.
-func (c *counter) Apply(*raft.Log) any { return c.entries.Add(1) }
+// Apply implements hraft.FSM.
+func (c *counter) Apply(*hraft.Log) any { return c.entries.Add(1) }
 
-// Snapshot implements raft.FSM.
-func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return snapshot(c.entries.Load()), nil }
+// Snapshot implements hraft.FSM.
+func (c *counter) Snapshot() (hraft.FSMSnapshot, error) { return snapshot(c.entries.Load()), nil }
 
-// Restore implements raft.FSM.
+// Restore implements hraft.FSM.
 func (c *counter) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	var n int64
@@ -128,13 +128,13 @@ func (c *counter) Restore(r io.ReadCloser) error {
 
 type snapshot int64
 
-// Persist implements raft.FSMSnapshot.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
+// Persist implements hraft.FSMSnapshot.
+func (s snapshot) Persist(sink hraft.SnapshotSink) error {
 	if _, err := fmt.Fprintln(sink, int64(s)); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()
 }
 
-// Release implements raft.FSMSnapshot.
+// Release implements hraft.FSMSnapshot.
 func (snapshot) Release() {}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -104,9 +104,9 @@ func (f *backupRestoreFlags) run(cmd *cobra.Command, args []string) error {
 	if opts.Key, err = f.place.key(); err != nil {
 		return err
 	}
-	restore := embedded.Restore
+	restore := meros.Restore
 	if f.isCopy {
-		restore = embedded.Copy
+		restore = meros.Copy
 	}
 	restored, err := restore(cmd.Context(), cfg, opts)
 	if err != nil {
@@ -127,7 +127,7 @@ func (f *backupRestoreFlags) run(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-func (f *backupRestoreFlags) config(cmd *cobra.Command) (cfg embedded.Config, err error) {
+func (f *backupRestoreFlags) config(cmd *cobra.Command) (cfg meros.Config, err error) {
 	n := &f.node
 	if n.workDir == "" {
 		return cfg, cmdutil.BadFlag("work-dir", "", "is required: the work directory of the master")
@@ -145,7 +145,7 @@ func (f *backupRestoreFlags) config(cmd *cobra.Command) (cfg embedded.Config, er
 	case n.secretFile != "" && n.creds.dir != "":
 		return cfg, cmdutil.BadFlag("tls-dir", n.creds.dir, "must not be set with --secret-file: a replica keeps its credentials in --work-dir")
 	}
-	cfg = embedded.Config{NoSlave: true, NoConsole: true, Listen: n.listen, Advertise: n.advertise, Name: n.gossip.cluster,
+	cfg = meros.Config{NoSlave: true, NoConsole: true, Listen: n.listen, Advertise: n.advertise, Name: n.gossip.cluster,
 		Masters: n.masters, SecretFile: n.secretFile}
 	cfg.Master.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)) // for the progress
 	if err := errors.Join(n.access.configure(&cfg.Master), n.files.configure(&cfg.Master)); err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/host/services"
@@ -103,7 +103,7 @@ func devUsers() []int {
 }
 
 // config returns the node's configuration, except for what depends on its directory.
-func (f *devFlags) config() (cfg embedded.Config, err error) {
+func (f *devFlags) config() (cfg meros.Config, err error) {
 	if err := checkLoopback("listen", f.listen); err != nil {
 		return cfg, err
 	}
@@ -116,7 +116,7 @@ func (f *devFlags) config() (cfg embedded.Config, err error) {
 	if f.demo && f.hostname != "" {
 		return cfg, cmdutil.BadFlag("hostname", f.hostname, "must not be set with --demo, which names its slaves")
 	}
-	cfg = embedded.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: cmdutil.Version()}}
+	cfg = meros.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: cmdutil.Version()}}
 	cfg.Master.Version, cfg.Master.Batch = cmdutil.Version(), batch.New()
 	cfg.Master.LocalUsers, cfg.Slave.LocalUsers = devUsers(), devUsers()
 	if cfg.Logger, err = f.log.Logger(); err != nil {
@@ -182,7 +182,7 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	}
 	var isolation isolationReport
 	cfg.Slave.Logger = isolation.capture(cfg.Logger)
-	n, err := embedded.New(cfg)
+	n, err := meros.New(cfg)
 	if err != nil {
 		return &cmdutil.UsageError{Err: err}
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/httpclient"
@@ -38,7 +38,7 @@ func describeDemoSlave(s *slave.Config, i int) {
 }
 
 // runDemo fills the cluster of n, whose configuration is cfg, and keeps it busy until ctx ends.
-func runDemo(outer context.Context, n *embedded.Node, cfg embedded.Config) error {
+func runDemo(outer context.Context, n *meros.Node, cfg meros.Config) error {
 	ctx, stop := context.WithCancelCause(outer)
 	var running sync.WaitGroup
 	run := func(f func() error) {
@@ -85,16 +85,16 @@ func runDemo(outer context.Context, n *embedded.Node, cfg embedded.Config) error
 	return context.Cause(ctx)
 }
 
-func newDemoWorker(n *embedded.Node, cfg embedded.Config, i int) (*embedded.Node, error) {
+func newDemoWorker(n *meros.Node, cfg meros.Config, i int) (*meros.Node, error) {
 	s := cfg.Slave
 	describeDemoSlave(&s, i)
 	s.Listen, s.Resources, s.DetectResources = "", resource.Must(demoResources(i)), nil
 	s.GPU, s.Bridge = gpu.Config{}, bridge.Config{} // the devices and the subnet are the first slave's
 	s.Logger = nil                                  // only the first slave logs, and reports its isolation
-	return embedded.New(embedded.Config{Dir: filepath.Join(cfg.Dir, s.Hostname), NoMaster: true, Masters: []string{n.Addr()}, Slave: s, Auditor: cfg.Auditor})
+	return meros.New(meros.Config{Dir: filepath.Join(cfg.Dir, s.Hostname), NoMaster: true, Masters: []string{n.Addr()}, Slave: s, Auditor: cfg.Auditor})
 }
 
-func setDemoQuotas(ctx context.Context, n *embedded.Node) error {
+func setDemoQuotas(ctx context.Context, n *meros.Node) error {
 	m := n.Master()
 	for _, q := range []struct{ role, guarantee, limit string }{
 		{"production", "cpus:8;mem:8192", ""},
@@ -176,7 +176,7 @@ var demoTenants = []demoTenant{
 	{name: "nightly-queries", role: "analytics", job: "query", resources: "cpus:1;mem:1024", backlog: 10, gang: 1, seconds: 20},
 }
 
-func (t demoTenant) run(ctx context.Context, n *embedded.Node) error {
+func (t demoTenant) run(ctx context.Context, n *meros.Node) error {
 	submitted, ended := 0, 0
 	submit := func(l *launcher.Launcher) error {
 		submitted++

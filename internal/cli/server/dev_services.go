@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
-	registered "github.com/meros-project/meros/framework/service"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -32,7 +32,7 @@ type devServices []devService
 
 // startServices registers Marathon and Chronos with the node and serves each on its usual port.
 // The caller closes the result, also after an error.
-func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery bool, log *slog.Logger) (devServices, error) {
+func (f *devFlags) startServices(cmd *cobra.Command, n *meros.Node, discovery bool, log *slog.Logger) (devServices, error) {
 	roles := []string{"*", "marathon"}
 	if f.demo {
 		roles = []string{demoServiceRole}
@@ -49,9 +49,9 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery
 
 	for _, s := range []struct {
 		name, address string
-		run           registered.Func
+		run           service.Func
 	}{
-		{"marathon", f.marathon, marathon.Service(marathon.Config{Framework: framework.Config{Roles: roles}, Core: core.Config{CheckServices: discovery}})},
+		{"marathon", f.marathon, marathon.Service(marathon.Config{Framework: framework.Config{Roles: roles}, Core: marathontypes.Config{CheckServices: discovery}})},
 		{"chronos", f.chronos, chronos.Service(chronos.Config{})},
 	} {
 		if strings.EqualFold(s.address, "none") {
@@ -79,7 +79,7 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery
 			ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: transport.ErrorLog(log)}
 		go func() { _ = server.Serve(ln) }()
 		started = append(started, devService{name: s.name, status: "http://" + address, server: server})
-		err = n.Register(s.name, func(ctx context.Context, env registered.Env) error {
+		err = n.Register(s.name, func(ctx context.Context, env service.Env) error {
 			env.Address, env.Framework.WebURL = address, "http://"+address
 			return s.run(ctx, env)
 		})

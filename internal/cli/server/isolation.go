@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/namespace"
-	listeners "github.com/meros-project/meros/isolation/ports"
+	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -116,7 +116,7 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 			return cmdutil.BadFlag("bridge", f.bridge, "must be an IPv4 network of /16 to /29, as 172.30.0.0/16")
 		}
 	}
-	cfg.Ports = listeners.Config{Enforce: f.portsEnforce}
+	cfg.Ports = ports.Config{Enforce: f.portsEnforce}
 	cfg.Disk = disk.Config{ReportOnly: !f.diskEnforce, Unasked: f.disk << 20}
 	switch {
 	case f.disk < 0 || f.disk > 1<<30:

@@ -20,7 +20,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
-	frameworkweb "github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -76,8 +76,8 @@ const inCluster = "cluster"
 // maxAnonymousConns limits the connections to the REST interface that have no client certificate.
 const maxAnonymousConns = 1024
 
-// A service is what a framework is made of.
-type service struct {
+// serviceParts are what a framework is made of.
+type serviceParts struct {
 	framework   framework.Config
 	store       store.Store
 	address     string // under which others reach its interface
@@ -94,7 +94,7 @@ type instance interface {
 }
 
 // run serves an instance until the command is interrupted. One that was replaced makes room for another, which stands by.
-func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, error)) error {
+func (f *serviceFlags) run(cmd *cobra.Command, create func(serviceParts) (instance, error)) error {
 	s, secure, err := f.service(cmd)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		defer file.Close()
 		s.store = file
 	}
-	s.access = frameworkweb.ClusterAccess(s.framework)
+	s.access = web.ClusterAccess(s.framework)
 	auditor, closeAudit, err := f.audit.open(s.log)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 }
 
 // service checks the flags. The store is left out.
-func (f *serviceFlags) service(cmd *cobra.Command) (s service, secure *tls.Config, err error) {
+func (f *serviceFlags) service(cmd *cobra.Command) (s serviceParts, secure *tls.Config, err error) {
 	if s.log, s.level, err = f.log.Leveled(); err != nil {
 		return s, nil, err
 	}

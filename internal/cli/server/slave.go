@@ -16,13 +16,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation/fetch"
-	processes "github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/slave"
@@ -277,12 +277,12 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	if _, err := privilege.Lookup(f.taskUser); err != nil {
 		return cfg, cmdutil.BadFlag("task-user", f.taskUser, "must be a user of this machine")
 	}
-	cfg.Process = processes.Config{User: f.taskUser, AllowRoot: f.allowRoot, Capabilities: f.grants, AllowCalls: f.calls}
-	if err := (processes.Config{Capabilities: f.grants}).Validate(); err != nil {
+	cfg.Process = process.Config{User: f.taskUser, AllowRoot: f.allowRoot, Capabilities: f.grants, AllowCalls: f.calls}
+	if err := (process.Config{Capabilities: f.grants}).Validate(); err != nil {
 		return cfg, cmdutil.BadFlag("task-capabilities", strings.Join(f.grants, ","), "must be names of capabilities, as in net_bind_service")
 	}
 	if err := cfg.Process.Validate(); err != nil {
-		return cfg, cmdutil.BadFlag("allow-task-calls", strings.Join(f.calls, ","), "must be all, or of "+strings.Join(processes.DeniedCalls(), ", "))
+		return cfg, cmdutil.BadFlag("allow-task-calls", strings.Join(f.calls, ","), "must be all, or of "+strings.Join(process.DeniedCalls(), ", "))
 	}
 	if err := f.keep(&cfg); err != nil {
 		return cfg, err
@@ -411,7 +411,7 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 	} else if len(f.masters) == 0 {
 		cfg.Detector = members.detector()
 	}
-	s, err := embedded.New(embedded.Config{NoMaster: true, Credentials: creds, Auditor: auditor, Slave: cfg})
+	s, err := meros.New(meros.Config{NoMaster: true, Credentials: creds, Auditor: auditor, Slave: cfg})
 	if err != nil {
 		return &cmdutil.UsageError{Err: err}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/storage/history"
@@ -54,20 +54,20 @@ func (f *batchFilter) empty() bool {
 
 func batchStateNames() string {
 	var names []string
-	for _, s := range jobapi.States() {
+	for _, s := range job.States() {
 		names = append(names, string(s))
 	}
 	return strings.Join(names, ", ")
 }
 
 // filter selects among the children of parent or, without one, among the jobs that have no parent.
-func (f *batchFilter) filter(parent string) (jobapi.Filter, error) {
-	out := jobapi.Filter{Names: f.names, Parent: parent, TopLevel: parent == ""}
+func (f *batchFilter) filter(parent string) (job.Filter, error) {
+	out := job.Filter{Names: f.names, Parent: parent, TopLevel: parent == ""}
 	for _, text := range f.states {
-		switch state := jobapi.State(strings.ToLower(strings.TrimSpace(text))); {
+		switch state := job.State(strings.ToLower(strings.TrimSpace(text))); {
 		case state == "active":
-			out.States = append(out.States, slices.DeleteFunc(jobapi.States(), jobapi.State.Ended)...)
-		case slices.Contains(jobapi.States(), state):
+			out.States = append(out.States, slices.DeleteFunc(job.States(), job.State.Ended)...)
+		case slices.Contains(job.States(), state):
 			out.States = append(out.States, state)
 		default:
 			return out, cmdutil.BadFlag("state", text, "must be active or one of "+batchStateNames())
@@ -84,7 +84,7 @@ func (f *batchFilter) filter(parent string) (jobapi.Filter, error) {
 }
 
 // findBatchJob returns the job that a user means.
-func findBatchJob(ctx context.Context, jobs *jobclient.Client, name string) (jobapi.Job, error) {
+func findBatchJob(ctx context.Context, jobs *jobclient.Client, name string) (job.Job, error) {
 	j, err := jobs.Find(ctx, name)
 	if errors.Is(err, jobclient.ErrNoJob) {
 		err = fmt.Errorf("%w, or its record has expired; meros batch lists them", err)
@@ -93,12 +93,12 @@ func findBatchJob(ctx context.Context, jobs *jobclient.Client, name string) (job
 }
 
 // eachBatchJob finds all jobs before it acts on the first, so that a mistyped name changes nothing.
-func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, do func(jobapi.Job) error) error {
-	return eachFound(names, func(name string) (jobapi.Job, error) { return findBatchJob(ctx, jobs, name) }, do)
+func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, do func(job.Job) error) error {
+	return eachFound(names, func(name string) (job.Job, error) { return findBatchJob(ctx, jobs, name) }, do)
 }
 
-func eachFound(names []string, find func(string) (jobapi.Job, error), do func(jobapi.Job) error) (err error) {
-	found := make([]jobapi.Job, len(names))
+func eachFound(names []string, find func(string) (job.Job, error), do func(job.Job) error) (err error) {
+	found := make([]job.Job, len(names))
 	for i, name := range names {
 		if found[i], err = find(name); err != nil {
 			return err
@@ -126,7 +126,7 @@ func newBatchCancel() *cobra.Command {
 			return cmdutil.Usagef("cancel: name the jobs, or else select them with --all, --state, --name, --label or --since")
 		}
 		if len(args) > 0 {
-			return eachBatchJob(ctx, jobs, args, func(j jobapi.Job) error {
+			return eachBatchJob(ctx, jobs, args, func(j job.Job) error {
 				if j.State.Ended() {
 					cmdutil.PrintLine(out, "job %s has ended already: %s", j.ID, j.State)
 					return nil
@@ -158,7 +158,7 @@ func newBatchRetry() *cobra.Command {
 	var retried int
 	cmd := batchCommand("retry [JOB...]", "Run failed or cancelled jobs, or such members of arrays, again", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 		if failed {
-			f.states = append(f.states, string(jobapi.Failed))
+			f.states = append(f.states, string(job.Failed))
 		}
 		retryAll := func(parent, what string) error {
 			filter, err := f.filter(parent)
@@ -183,15 +183,15 @@ func newBatchRetry() *cobra.Command {
 		case len(args) == 0:
 			return retryAll("", "jobs")
 		}
-		return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
-			switch unsuccessful := j.Children[jobapi.Failed] + j.Children[jobapi.Cancelled]; {
-			case !f.empty() && j.Array != nil && j.State == jobapi.Cancelled && !allMembersQueued(cmd.Context(), jobs, &j):
+		return eachBatchJob(cmd.Context(), jobs, args, func(j job.Job) error {
+			switch unsuccessful := j.Children[job.Failed] + j.Children[job.Cancelled]; {
+			case !f.empty() && j.Array != nil && j.State == job.Cancelled && !allMembersQueued(cmd.Context(), jobs, &j):
 				return fmt.Errorf("job %s was cancelled before all members were queued; to retry it, leave out the flags", j.ID)
 			case !f.empty() && len(j.Children) > 0:
 				return retryAll(j.ID, "members of "+j.ID)
-			case !f.empty() && !(failed && j.State == jobapi.Failed):
+			case !f.empty() && !(failed && j.State == job.Failed):
 				return fmt.Errorf("job %s has no members to select from, and its state is %s; to retry it, leave out the flags", j.ID, j.State)
-			case j.State == jobapi.Succeeded:
+			case j.State == job.Succeeded:
 				return fmt.Errorf("job %s has succeeded; to run it again, submit it with another ID", j.ID)
 			case unsuccessful == 0 && !j.State.Ended() && j.NextAttempt.IsZero() && !hasStuckStep(cmd.Context(), jobs, &j):
 				return fmt.Errorf("job %s has nothing to retry: it is %s", j.ID, j.State)
@@ -214,24 +214,24 @@ no slave get only the options.`
 
 // allMembersQueued reports whether each cancelled member of an array has a record. It is true if that
 // is not known.
-func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi.Job) bool {
-	counts, err := jobs.Count(ctx, jobapi.Filter{Parent: array.ID})
-	missing := array.Children[jobapi.Cancelled]
+func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *job.Job) bool {
+	counts, err := jobs.Count(ctx, job.Filter{Parent: array.ID})
+	missing := array.Children[job.Cancelled]
 	for _, c := range counts {
-		missing -= c.States[jobapi.Cancelled]
+		missing -= c.States[job.Cancelled]
 	}
 	return err != nil || missing <= 0
 }
 
 func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-	find := func(name string) (jobapi.Job, error) {
+	find := func(name string) (job.Job, error) {
 		if _, err := jobs.Get(cmd.Context(), name); errors.Is(err, jobclient.ErrExpired) {
-			return jobapi.Job{ID: name}, nil
+			return job.Job{ID: name}, nil
 		}
 		return findBatchJob(cmd.Context(), jobs, name)
 	}
 	rest := args
-	return changeFound(cmd, args, find, func(j jobapi.Job) error {
+	return changeFound(cmd, args, find, func(j job.Job) error {
 		typed := rest[0]
 		rest = rest[1:]
 		whole := typed == j.ID || typed == fmt.Sprint(j.Number)

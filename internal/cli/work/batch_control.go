@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -30,7 +30,7 @@ func newBatchControls() []*cobra.Command {
 		newBatchSkip(),
 		selectingControl("abandon [JOB...]", "Cancel workflows and any other jobs, without running their clean-ups", "cancelled without its clean-ups",
 			"This cancels every job that the flags select, also those that are not workflows, and runs no clean-ups", (*jobclient.Client).Abandon,
-			func(j jobapi.Job) bool { return j.Reason != jobapi.ReasonCancelled }),
+			func(j job.Job) bool { return j.Reason != job.ReasonCancelled }),
 		newBatchPause(), newBatchResume(), newBatchChange(), newBatchSignal()}
 }
 
@@ -43,13 +43,13 @@ func batchChangeCommand(use, short string, run func(*cobra.Command, *jobclient.C
 
 // changeBatchJobs is eachBatchJob for a change. With --json it prints the IDs that the names stood for,
 // and after a failure those of the jobs that were changed before it.
-func changeBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string, change func(jobapi.Job) error) error {
-	return changeFound(cmd, names, func(name string) (jobapi.Job, error) { return findBatchJob(cmd.Context(), jobs, name) }, change)
+func changeBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string, change func(job.Job) error) error {
+	return changeFound(cmd, names, func(name string) (job.Job, error) { return findBatchJob(cmd.Context(), jobs, name) }, change)
 }
 
-func changeFound(cmd *cobra.Command, names []string, find func(string) (jobapi.Job, error), change func(jobapi.Job) error) error {
+func changeFound(cmd *cobra.Command, names []string, find func(string) (job.Job, error), change func(job.Job) error) error {
 	ids := []string{}
-	err := eachFound(names, find, func(j jobapi.Job) error {
+	err := eachFound(names, find, func(j job.Job) error {
 		if err := change(j); err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func changeFound(cmd *cobra.Command, names []string, find func(string) (jobapi.J
 
 func batchControl(use, short, done string, do func(*jobclient.Client, context.Context, string) error) *cobra.Command {
 	return batchChangeCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-		return changeBatchJobs(cmd, jobs, args, func(j jobapi.Job) error {
+		return changeBatchJobs(cmd, jobs, args, func(j job.Job) error {
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		})
 	})
@@ -69,7 +69,7 @@ func batchControl(use, short, done string, do func(*jobclient.Client, context.Co
 
 // selectingControl is batchControl for a command that also takes filters. Those select the open jobs
 // that fit, and no steps: a step that is cancelled can start the clean-ups of its workflow.
-func selectingControl(use, short, done, warning string, do func(*jobclient.Client, context.Context, string) error, fits func(jobapi.Job) bool) *cobra.Command {
+func selectingControl(use, short, done, warning string, do func(*jobclient.Client, context.Context, string) error, fits func(job.Job) bool) *cobra.Command {
 	var f batchFilter
 	cmd := batchChangeCommand(use, short, selectAndChange(&f, done, warning, do, fits))
 	f.add(cmd)
@@ -79,9 +79,9 @@ func selectingControl(use, short, done, warning string, do func(*jobclient.Clien
 
 // selectAndChange returns the run of a selectingControl.
 func selectAndChange(f *batchFilter, done, warning string, do func(*jobclient.Client, context.Context, string) error,
-	fits func(jobapi.Job) bool) func(*cobra.Command, *jobclient.Client, []string) error {
+	fits func(job.Job) bool) func(*cobra.Command, *jobclient.Client, []string) error {
 	return func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-		change := func(j jobapi.Job) error {
+		change := func(j job.Job) error {
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		}
 		if f.empty() == (len(args) == 0) {
@@ -101,21 +101,21 @@ func selectAndChange(f *batchFilter, done, warning string, do func(*jobclient.Cl
 		if err := cmdutil.Confirm(cmd, warning); err != nil {
 			return err
 		}
-		found, _, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: true}, 0)
+		found, _, err := jobs.Collect(cmd.Context(), job.Query{Filter: filter, OldestFirst: true}, 0)
 		if err != nil {
 			return err
 		}
-		return changeSelected(cmd, slices.DeleteFunc(found, func(j jobapi.Job) bool { return j.State.Ended() || !fits(j) }), change)
+		return changeSelected(cmd, slices.DeleteFunc(found, func(j job.Job) bool { return j.State.Ended() || !fits(j) }), change)
 	}
 }
 
 // isParkedOrInWait includes a parked call that is being probed, which only its last attempt shows.
-func isParkedOrInWait(j jobapi.Job) bool {
-	return j.Reason == jobapi.ReasonParked || j.Reason == jobapi.ReasonWait || strings.HasPrefix(j.Error, "parked: ")
+func isParkedOrInWait(j job.Job) bool {
+	return j.Reason == job.ReasonParked || j.Reason == job.ReasonWait || strings.HasPrefix(j.Error, "parked: ")
 }
 
 // changeSelected passes over the jobs that refuse the change, since they may have gone on meanwhile.
-func changeSelected(cmd *cobra.Command, selected []jobapi.Job, change func(jobapi.Job) error) (err error) {
+func changeSelected(cmd *cobra.Command, selected []job.Job, change func(job.Job) error) (err error) {
 	ids := []string{}
 	for _, j := range selected {
 		err = change(j)
@@ -135,7 +135,7 @@ func changeSelected(cmd *cobra.Command, selected []jobapi.Job, change func(jobap
 
 // releaseBatchJobs passes over jobs that have ended, as those of an interrupted release soon have.
 func releaseBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string) error {
-	return changeBatchJobs(cmd, jobs, names, func(j jobapi.Job) error {
+	return changeBatchJobs(cmd, jobs, names, func(j job.Job) error {
 		err := jobs.Release(cmd.Context(), j.ID)
 		if refusal, refused := errors.AsType[*client.Error](err); refused && refusal.Status != http.StatusForbidden {
 			if now, err := jobs.Get(cmd.Context(), j.ID); err == nil && now.State.Ended() {
@@ -147,7 +147,7 @@ func releaseBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string
 }
 
 func newBatchChange() *cobra.Command {
-	var update jobapi.Update
+	var update job.Update
 	var limit time.Duration
 	var priority int
 	var cmd *cobra.Command
@@ -161,12 +161,12 @@ func newBatchChange() *cobra.Command {
 		})
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("max-time") {
-			update.Timeout = new(jobapi.Duration(limit))
+			update.Timeout = new(job.Duration(limit))
 		}
 		if cmd.Flags().Changed("priority") {
 			update.Priority = &priority
 		}
-		if update == (jobapi.Update{}) {
+		if update == (job.Update{}) {
 			return cmdutil.Usagef("change: give --max-time, --priority or both")
 		}
 		return checkPriority(priority)
@@ -197,7 +197,7 @@ func newBatchSignal() *cobra.Command {
 		if s.Number, err = jobclient.ParseSignal(args[1]); err != nil {
 			return cmdutil.Usagef("signal %q: %v", args[1], err)
 		}
-		return changeBatchJobs(cmd, jobs, args[:1], func(j jobapi.Job) error {
+		return changeBatchJobs(cmd, jobs, args[:1], func(j job.Job) error {
 			waiting := sync.OnceFunc(func() { cmdutil.PrintNotice(cmd.ErrOrStderr(), "waiting for the slave of job %s to report it", j.ID) })
 			return batchDone(cmd, jobs.SignalProcess(cmd.Context(), j.ID, s, waiting), "sent signal %d to job %s", s.Number, j.ID)
 		})

@@ -11,14 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 func TestBatchChange_WarnsThatRunningMembersKeepTheirLimit(t *testing.T) {
 	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
-	warnings := func(members jobapi.State, flag string) string {
+	warnings := func(members job.State, flag string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(jobapi.Job{ID: "a", Children: map[jobapi.State]int{members: 2}})
+			_ = json.NewEncoder(w).Encode(job.Job{ID: "a", Children: map[job.State]int{members: 2}})
 		}))
 		defer server.Close()
 		var messages strings.Builder
@@ -29,7 +29,7 @@ func TestBatchChange_WarnsThatRunningMembersKeepTheirLimit(t *testing.T) {
 		require.NoError(t, cmd.ExecuteContext(t.Context()))
 		return messages.String()
 	}
-	require.Contains(t, warnings(jobapi.Running, "--max-time=1h"), "job a: running members (2) keep their old time limit")
-	require.Empty(t, warnings(jobapi.Running, "--priority=1"))
-	require.Empty(t, warnings(jobapi.Waiting, "--max-time=1h"))
+	require.Contains(t, warnings(job.Running, "--max-time=1h"), "job a: running members (2) keep their old time limit")
+	require.Empty(t, warnings(job.Running, "--priority=1"))
+	require.Empty(t, warnings(job.Waiting, "--max-time=1h"))
 }

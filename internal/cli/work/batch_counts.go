@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
@@ -17,7 +17,7 @@ import (
 func newBatchCounts() *cobra.Command {
 	const short = "Count the jobs of each name, with parked calls and the versions of open workflows"
 	cmd := batchCommand("counts [NAME...]", short, func(cmd *cobra.Command, jobs *jobclient.Client, names []string) error {
-		counts, err := jobs.Count(cmd.Context(), jobapi.Filter{Names: names})
+		counts, err := jobs.Count(cmd.Context(), job.Filter{Names: names})
 		if err != nil {
 			return err
 		}
@@ -27,7 +27,7 @@ func newBatchCounts() *cobra.Command {
 	return cmd
 }
 
-func countRow(c jobapi.Count) []string {
+func countRow(c job.Count) []string {
 	open := 0
 	for state, n := range c.States {
 		if !state.Ended() {
@@ -35,7 +35,7 @@ func countRow(c jobapi.Count) []string {
 		}
 	}
 	row := []string{cmdutil.OrDash(c.Name)}
-	for _, n := range []int{open, c.Parked, c.States[jobapi.Succeeded], c.States[jobapi.Failed], c.States[jobapi.Cancelled]} {
+	for _, n := range []int{open, c.Parked, c.States[job.Succeeded], c.States[job.Failed], c.States[job.Cancelled]} {
 		row = append(row, strconv.Itoa(n))
 	}
 	var versions []string

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -23,16 +23,16 @@ const (
 // showLastLines prints the end of a failed job's standard error, or with orStdout that of its output if
 // there is none. It shows the first failed member of an array, and the rank that has failed a gang.
 // The job's state is the outcome, so lines that cannot be read are left out.
-func (r *resolver) showLastLines(jobs *jobclient.Client, j jobapi.Job, orStdout bool) {
+func (r *resolver) showLastLines(jobs *jobclient.Client, j job.Job, orStdout bool) {
 	ctx, cancel := silence.Limit(r.cmd.Context(), lastLinesWait)
 	defer cancel()
-	if j.Children[jobapi.Failed] > 0 && j.Array != nil {
-		failed, _, _ := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{Parent: j.ID, States: []jobapi.State{jobapi.Failed}}, OldestFirst: true}, 1)
+	if j.Children[job.Failed] > 0 && j.Array != nil {
+		failed, _, _ := jobs.Collect(ctx, job.Query{Filter: job.Filter{Parent: j.ID, States: []job.State{job.Failed}}, OldestFirst: true}, 1)
 		if len(failed) > 0 {
 			j, _ = jobs.Get(ctx, failed[0].ID)
 		}
 	}
-	if j.State != jobapi.Failed || j.Array != nil || j.Function != "" { // a function's error is in its record
+	if j.State != job.Failed || j.Array != nil || j.Function != "" { // a function's error is in its record
 		return
 	}
 	attempts, _ := jobs.Tasks(ctx, j, 1)

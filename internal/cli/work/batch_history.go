@@ -3,7 +3,7 @@ package work
 import (
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
@@ -11,7 +11,7 @@ import (
 func newBatchHistory() *cobra.Command {
 	cmd := batchCommand("history JOB", "Print what an open workflow has stored, to test new code against it",
 		func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-			return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+			return eachBatchJob(cmd.Context(), jobs, args, func(j job.Job) error {
 				history, err := jobs.History(cmd.Context(), j.ID)
 				if err != nil {
 					return err

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -19,13 +19,13 @@ const (
 )
 
 // reviewUnconfirmedKills rewords the warnings about tasks that are now known to have ended.
-func (r *resolver) reviewUnconfirmedKills(j *jobapi.Job) {
-	inDoubt := func(a jobapi.Attempt) bool { return strings.Contains(a.Error, unconfirmedKill) }
+func (r *resolver) reviewUnconfirmedKills(j *job.Job) {
+	inDoubt := func(a job.Attempt) bool { return strings.Contains(a.Error, unconfirmedKill) }
 	if r.master == nil || !slices.ContainsFunc(j.History, inDoubt) {
 		return
 	}
 	if isGang := len(j.Members) > 0; isGang { // its history names only one of its slaves
-		gang := []jobapi.Job{*j}
+		gang := []job.Job{*j}
 		r.noteReturnedSlaves(gang)
 		*j = gang[0]
 		return
@@ -42,7 +42,7 @@ func (r *resolver) reviewUnconfirmedKills(j *jobapi.Job) {
 }
 
 // hasEnded reports whether an attempt's slave is connected, and no longer has its task.
-func (r *resolver) hasEnded(a jobapi.Attempt) bool {
+func (r *resolver) hasEnded(a job.Attempt) bool {
 	ctx, cancel := silence.Limit(r.cmd.Context(), lookupTimeout)
 	defer cancel()
 	slave, err := r.master.FindSlave(ctx, a.Slave)
@@ -56,8 +56,8 @@ func (r *resolver) hasEnded(a jobapi.Attempt) bool {
 
 // noteReturnedSlaves rewords the warnings of ended jobs whose hosts are all back. It needs no task IDs,
 // which a list lacks, and so does not say whether the kills are over.
-func (r *resolver) noteReturnedSlaves(jobs []jobapi.Job) {
-	inDoubt := func(j jobapi.Job) bool {
+func (r *resolver) noteReturnedSlaves(jobs []job.Job) {
+	inDoubt := func(j job.Job) bool {
 		return j.State.Ended() && len(j.Hosts) > 0 && strings.Contains(j.Error, unconfirmedKill)
 	}
 	if r.master == nil || !slices.ContainsFunc(jobs, inDoubt) {

@@ -14,14 +14,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
 	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
 	result := `"` + strings.Repeat("x", 100_000) + `"`
 	ref := fmt.Sprintf("meros-file:v-%016d-%x-%d-%032d", 0, sha256.Sum256([]byte(result)), len(result), 0)
-	large, err := json.Marshal(jobapi.Job{ID: "large", State: jobapi.Succeeded, Result: jobapi.Data(ref)})
+	large, err := json.Marshal(job.Job{ID: "large", State: job.Succeeded, Result: job.Data(ref)})
 	require.NoError(t, err)
 	const launcher = `"connected":true,"labels":[{"key":"meros.jobs-api"}]`
 	answers := map[string]string{

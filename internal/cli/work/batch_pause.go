@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -22,7 +22,7 @@ Attempts that run go on, and new jobs are accepted. meros status lists the pause
 }
 
 func pauseNames(cmd *cobra.Command, jobs *jobclient.Client, names []string) error {
-	counts, err := jobs.Count(cmd.Context(), jobapi.Filter{Names: names})
+	counts, err := jobs.Count(cmd.Context(), job.Filter{Names: names})
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func pauseNames(cmd *cobra.Command, jobs *jobclient.Client, names []string) erro
 		if err := batchDone(cmd, jobs.PauseName(cmd.Context(), name), "%s is paused", name); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(counts, func(c jobapi.Count) bool { return c.Name == name }) {
+		if !slices.ContainsFunc(counts, func(c job.Count) bool { return c.Name == name }) {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: no job has the name %q yet", name)
 		}
 	}
@@ -55,7 +55,7 @@ func resumeLauncher(cmd *cobra.Command, jobs *jobclient.Client) error {
 	if err := batchDone(cmd, jobs.Resume(cmd.Context()), "the queue is running"); err != nil {
 		return err
 	}
-	counts, _ := jobs.Count(cmd.Context(), jobapi.Filter{}) // only for a warning
+	counts, _ := jobs.Count(cmd.Context(), job.Filter{}) // only for a warning
 	if paused := pausedNames(counts); len(paused) > 0 {
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: still paused: %q; to resume a name, add it to this command", paused)
 	}
@@ -64,7 +64,7 @@ func resumeLauncher(cmd *cobra.Command, jobs *jobclient.Client) error {
 
 // resumeNames checks all names before it resumes the first, so that a mistyped name changes nothing.
 func resumeNames(cmd *cobra.Command, jobs *jobclient.Client, names []string) error {
-	counts, err := jobs.Count(cmd.Context(), jobapi.Filter{Names: names})
+	counts, err := jobs.Count(cmd.Context(), job.Filter{Names: names})
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func resumeNames(cmd *cobra.Command, jobs *jobclient.Client, names []string) err
 	return nil
 }
 
-func pausedNames(counts []jobapi.Count) (names []string) {
+func pausedNames(counts []job.Count) (names []string) {
 	for _, c := range counts {
 		if c.Paused {
 			names = append(names, c.Name)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
@@ -46,7 +46,7 @@ func newScheduleList(use, short string) *cobra.Command {
 	return cmd
 }
 
-func scheduleRow(p jobapi.PeriodicSpec) []string {
+func scheduleRow(p job.PeriodicSpec) []string {
 	when, next := strings.TrimSpace(p.Cron+" "+p.Zone), "-"
 	if p.Cron == "" {
 		when = "every " + time.Duration(p.Every).String()
@@ -75,7 +75,7 @@ func scheduleChange(use, short, done string, change func(*jobclient.Client, cont
 			return err
 		}
 		for _, name := range names {
-			if !slices.ContainsFunc(all, func(p jobapi.PeriodicSpec) bool { return p.Name == name }) {
+			if !slices.ContainsFunc(all, func(p job.PeriodicSpec) bool { return p.Name == name }) {
 				return fmt.Errorf("schedule %.200q: there is none of this name; meros batch schedules lists them", name)
 			}
 		}

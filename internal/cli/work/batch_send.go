@@ -5,16 +5,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
 func newBatchSend() *cobra.Command {
-	var s jobapi.Signal
+	var s job.Signal
 	cmd := batchChangeCommand("send JOB NAME [PAYLOAD]", "Send a named signal, such as an approval, to a function that waits for it",
 		func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-			return changeBatchJobs(cmd, jobs, args[:1], func(j jobapi.Job) error {
+			return changeBatchJobs(cmd, jobs, args[:1], func(j job.Job) error {
 				return batchDone(cmd, jobs.SendSignal(cmd.Context(), j.ID, s), "sent signal %s to job %s", s.Name, j.ID)
 			})
 		})

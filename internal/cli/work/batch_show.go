@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -35,9 +35,9 @@ func newBatchList(use, short string) *cobra.Command {
 			return cmdutil.BadFlag("limit", strconv.Itoa(limit), "must be above zero, or 0 for all")
 		}
 		if failed {
-			f.states = append(f.states, string(jobapi.Failed))
+			f.states = append(f.states, string(job.Failed))
 		}
-		var parent jobapi.Job
+		var parent job.Job
 		if len(args) > 0 {
 			if parent, err = findBatchJob(cmd.Context(), jobs, args[0]); err != nil {
 				return err
@@ -48,7 +48,7 @@ func newBatchList(use, short string) *cobra.Command {
 			return err
 		}
 		filter.Steps = filter.TopLevel && len(f.names)+len(f.states) > 0
-		found, more, err := collectBatchJobs(cmd.Context(), jobs, jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, listLimit(cmd, limit, 0))
+		found, more, err := collectBatchJobs(cmd.Context(), jobs, job.Query{Filter: filter, OldestFirst: parent.ID != ""}, listLimit(cmd, limit, 0))
 		if err != nil {
 			return err
 		}
@@ -67,8 +67,8 @@ func newBatchList(use, short string) *cobra.Command {
 
 // collectBatchJobs adds the waiting members of arrays to a list that has no row for their arrays, which
 // count as running. Members get only the rows that other jobs leave free.
-func collectBatchJobs(ctx context.Context, jobs *jobclient.Client, q jobapi.Query, limit int) (found []jobapi.Job, more bool, err error) {
-	needsMembers := q.TopLevel && slices.Contains(q.States, jobapi.Waiting) && !slices.Contains(q.States, jobapi.Running)
+func collectBatchJobs(ctx context.Context, jobs *jobclient.Client, q job.Query, limit int) (found []job.Job, more bool, err error) {
+	needsMembers := q.TopLevel && slices.Contains(q.States, job.Waiting) && !slices.Contains(q.States, job.Running)
 	if !needsMembers {
 		return jobs.Collect(ctx, q, limit)
 	}
@@ -93,15 +93,15 @@ func collectBatchJobs(ctx context.Context, jobs *jobclient.Client, q jobapi.Quer
 	return found, true, err
 }
 
-func printBatchJobs(cmd *cobra.Command, found []jobapi.Job) error {
-	return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j jobapi.Job) []string {
+func printBatchJobs(cmd *cobra.Command, found []job.Job) error {
+	return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j job.Job) []string {
 		return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
 			cmdutil.OrDash(batchNumber(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
 	})
 }
 
 // batchNumber is empty for a job that has none.
-func batchNumber(j *jobapi.Job) string {
+func batchNumber(j *job.Job) string {
 	if j.Number == 0 {
 		return ""
 	}
@@ -109,7 +109,7 @@ func batchNumber(j *jobapi.Job) string {
 }
 
 // batchNote says in one line how a job is doing.
-func batchNote(j *jobapi.Job) string {
+func batchNote(j *job.Job) string {
 	failedCall := j.Array == nil && j.Error != "" && j.State.Ended() // a list leaves Function empty
 	switch progress := batchProgress(j); {
 	case progress != "" && j.Why != "":
@@ -134,14 +134,14 @@ func showBatchJob(r *resolver, jobs *jobclient.Client, args []string) error {
 }
 
 // wayOn returns the rows of advice for a call that a deploy or a rollback may have stranded.
-func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
+func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 	target := cmdutil.ShellWord(j.ID)
 	if name, _ := cmd.Flags().GetString("launcher"); name != "" {
 		target += " --launcher " + cmdutil.ShellWord(name)
 	}
 
 	parkedFor := func(cause envelope.ParkCause) bool {
-		return j.Reason == jobapi.ReasonParked && strings.HasPrefix(j.Why, cause.Why())
+		return j.Reason == job.ReasonParked && strings.HasPrefix(j.Why, cause.Why())
 	}
 	switch {
 	case parkedFor(envelope.ParkedForResult):
@@ -162,11 +162,11 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 			{"Way on:", "deploy code that can read the signal, and the call goes on by itself"},
 			{"Or:", "to drop the signal, run: meros batch skip " + target},
 		}
-	case j.Reason == jobapi.ReasonWait:
+	case j.Reason == job.ReasonWait:
 		rows = [][]string{{"Way on:", "if the deployed code no longer has this wait, run: meros batch skip " + target}}
-	case j.Reason == jobapi.ReasonChildren && j.Children[jobapi.BackingOff] > 0:
+	case j.Reason == job.ReasonChildren && j.Children[job.BackingOff] > 0:
 		rows = [][]string{{"Way on:", "to see why a child backs off, run: meros batch list " + target}}
-	case j.Reason == jobapi.ReasonParked:
+	case j.Reason == job.ReasonParked:
 		rows = [][]string{
 			{"Way on:", "roll back or remove the cause, and the call goes on by itself"},
 			{"Or:", "if the cause is a changed input or unreached history, run: meros batch skip " + target},
@@ -183,7 +183,7 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 }
 
 // printBatchJob prints a job from Get, as JSON with --json.
-func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
+func printBatchJob(cmd *cobra.Command, j job.Job) error {
 	out := cmd.OutOrStdout()
 	if cmdutil.WantsJSON(cmd) {
 		return cmdutil.PrintJSON(out, j)
@@ -247,7 +247,7 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 }
 
 // batchProgress counts a job's children by state, or else says what its function has reported.
-func batchProgress(j *jobapi.Job) string {
+func batchProgress(j *job.Job) string {
 	if p := j.Progress; p != nil && len(j.Children) == 0 && !j.State.Ended() {
 		text := strconv.FormatInt(p.Done, 10)
 		if p.Total > 0 {
@@ -256,26 +256,26 @@ func batchProgress(j *jobapi.Job) string {
 		return strings.TrimSpace(text + " " + p.Note)
 	}
 	all, others := 0, ""
-	for _, state := range slices.Backward(jobapi.States()) {
+	for _, state := range slices.Backward(job.States()) {
 		n := j.Children[state]
-		if all += n; n > 0 && state != jobapi.Succeeded {
+		if all += n; n > 0 && state != job.Succeeded {
 			others += fmt.Sprintf(", %d %s", n, strings.ReplaceAll(string(state), "_", " "))
 		}
 	}
 	if all == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d/%d succeeded%s", j.Children[jobapi.Succeeded], all, others)
+	return fmt.Sprintf("%d/%d succeeded%s", j.Children[job.Succeeded], all, others)
 }
 
-func batchExit(j *jobapi.Job) string {
+func batchExit(j *job.Job) string {
 	if j.ExitStatus == nil {
 		return ""
 	}
 	return strconv.Itoa(*j.ExitStatus)
 }
 
-func batchRange(a *jobapi.Array) string {
+func batchRange(a *job.Array) string {
 	if a == nil {
 		return ""
 	}
@@ -289,7 +289,7 @@ func batchRange(a *jobapi.Array) string {
 	return text
 }
 
-func batchData(d jobapi.Data) string {
+func batchData(d job.Data) string {
 	if len(d) > maxShownData {
 		return strings.ToValidUTF8(string(d[:maxShownData]), "") + "... (--json has all)"
 	}
@@ -304,9 +304,9 @@ func batchTime(t time.Time) string {
 }
 
 // batchRunTime is the length of a job's latest attempt. An array has none, and counts from its submission.
-func batchRunTime(j *jobapi.Job) string {
+func batchRunTime(j *job.Job) string {
 	switch {
-	case j.State != jobapi.Running && !j.State.Ended():
+	case j.State != job.Running && !j.State.Ended():
 		return ""
 	case j.Array != nil:
 		return batchSpan(j.Submitted, j.Ended)

@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/master/client"
 )
 
 func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
-	show := func(j jobapi.Job) string {
+	show := func(j job.Job) string {
 		var out strings.Builder
 		cmd := &cobra.Command{}
 		cmd.Flags().String("launcher", "orders", "")
@@ -26,31 +26,31 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 	}
 
 	t.Run("ParkedWorkflow", func(t *testing.T) {
-		out := show(jobapi.Job{ID: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked})
+		out := show(job.Job{ID: "o-1", State: job.BackingOff, Reason: job.ReasonParked})
 		require.Contains(t, out, "run: meros batch skip o-1 --launcher orders\n")
 		require.Contains(t, out, "a renamed step runs again")
 		require.Contains(t, out, "run: meros batch abandon o-1 --launcher orders\n")
 	})
 	t.Run("RoundAndCheckpoint", func(t *testing.T) {
-		require.Regexp(t, `Round: +3\nCheckpoint: +\{"Balance":5\}\n`, show(jobapi.Job{ID: "ann", Round: 3, Checkpoint: []byte(`{"Balance":5}`)}))
+		require.Regexp(t, `Round: +3\nCheckpoint: +\{"Balance":5\}\n`, show(job.Job{ID: "ann", Round: 3, Checkpoint: []byte(`{"Balance":5}`)}))
 	})
 	t.Run("ParkedStep", func(t *testing.T) {
-		out := show(jobapi.Job{ID: "o-1:ship", Parent: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked})
+		out := show(job.Job{ID: "o-1:ship", Parent: "o-1", State: job.BackingOff, Reason: job.ReasonParked})
 		require.NotContains(t, out, "abandon", "the workflow would get an error, and run its clean-ups")
 	})
 	t.Run("Causes", func(t *testing.T) {
 		for cause, want := range map[envelope.ParkCause]string{envelope.ParkedForInput: "run: meros batch retry o-1 --launcher orders\n",
 			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines",
 			envelope.ParkedForSignal: "to drop the signal, run: meros batch skip o-1 --launcher orders\n"} {
-			out := show(jobapi.Job{ID: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked, Why: cause.Why() + ": details"})
+			out := show(job.Job{ID: "o-1", State: job.BackingOff, Reason: job.ReasonParked, Why: cause.Why() + ": details"})
 			require.Contains(t, out, want)
 			require.NotContains(t, out, "roll back")
 		}
 	})
 	t.Run("WorkflowOfAStuckStep", func(t *testing.T) {
-		j := jobapi.Job{ID: "o-1", State: jobapi.Suspended, Reason: jobapi.ReasonChildren, Children: map[jobapi.State]int{jobapi.Running: 1}}
+		j := job.Job{ID: "o-1", State: job.Suspended, Reason: job.ReasonChildren, Children: map[job.State]int{job.Running: 1}}
 		require.NotContains(t, show(j), "Way on")
-		j.Children[jobapi.BackingOff] = 1
+		j.Children[job.BackingOff] = 1
 		require.Contains(t, show(j), "run: meros batch list o-1 --launcher orders\n")
 	})
 }
@@ -69,7 +69,7 @@ func TestBatchShow_DropsItsWarningOnceTheSlaveIsBack(t *testing.T) {
 		cmd := &cobra.Command{}
 		cmd.SetOut(&out)
 		cmd.SetContext(t.Context())
-		j := jobapi.Job{ID: "j", State: jobapi.Cancelled, Error: unconfirmedKill, History: []jobapi.Attempt{{Task: "j", Slave: "s-1", Error: unconfirmedKill}}}
+		j := job.Job{ID: "j", State: job.Cancelled, Error: unconfirmedKill, History: []job.Attempt{{Task: "j", Slave: "s-1", Error: unconfirmedKill}}}
 		(&resolver{restSession: &restSession{master: master}, cmd: cmd}).reviewUnconfirmedKills(&j)
 		require.NoError(t, printBatchJob(cmd, j))
 		return out.String()

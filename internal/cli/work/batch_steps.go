@@ -8,18 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
 // retryBatchJob retries a job from Get, and names the failed steps that stay as they are.
-func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, withKept bool) error {
+func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *job.Job, withKept bool) error {
 	if withKept {
 		return batchDone(cmd, jobs.RetryWithKeptSteps(cmd.Context(), j.ID), "job %s is queued again", j.ID)
 	}
 	kept := "has handled the failure of " + strings.Join(j.KeptSteps, ", ") + "; --kept-steps runs such steps again"
-	onlyKept := len(j.KeptSteps) > 0 && len(j.KeptSteps) == j.Children[jobapi.Failed]+j.Children[jobapi.Cancelled]
+	onlyKept := len(j.KeptSteps) > 0 && len(j.KeptSteps) == j.Children[job.Failed]+j.Children[job.Cancelled]
 	if onlyKept && !j.State.Ended() && j.NextAttempt.IsZero() && !hasStuckStep(cmd.Context(), jobs, j) {
 		return fmt.Errorf("job %s has nothing to retry: it is %s, and %s", j.ID, j.State, kept)
 	}
@@ -32,28 +32,28 @@ func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, wi
 
 // hasStuckStep reports whether a workflow waits for a step that is being retried or fits no slave,
 // at any depth, or the job is itself a step that fits none.
-func hasStuckStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
-	if j.Reason == jobapi.ReasonInfeasible && j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":") {
+func hasStuckStep(ctx context.Context, jobs *jobclient.Client, j *job.Job) bool {
+	if j.Reason == job.ReasonInfeasible && j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":") {
 		return true
 	}
 	if j.Array != nil || len(j.Children) == 0 {
 		return false
 	}
-	filter := jobapi.Filter{Parent: j.ID, States: slices.DeleteFunc(jobapi.States(), jobapi.State.Ended)}
-	steps, _, _ := jobs.Collect(ctx, jobapi.Query{Filter: filter}, 0) // without a list, none is known
-	return slices.ContainsFunc(steps, func(step jobapi.Job) bool {
-		return step.Error != "" || step.State == jobapi.BackingOff || hasStuckStep(ctx, jobs, &step)
+	filter := job.Filter{Parent: j.ID, States: slices.DeleteFunc(job.States(), job.State.Ended)}
+	steps, _, _ := jobs.Collect(ctx, job.Query{Filter: filter}, 0) // without a list, none is known
+	return slices.ContainsFunc(steps, func(step job.Job) bool {
+		return step.Error != "" || step.State == job.BackingOff || hasStuckStep(ctx, jobs, &step)
 	})
 }
 
 // explainSkippedSteps follows a retry by selection that has changed nothing, although steps or
 // members of arrays may match.
-func explainSkippedSteps(cmd *cobra.Command, jobs *jobclient.Client, filter jobapi.Filter) {
+func explainSkippedSteps(cmd *cobra.Command, jobs *jobclient.Client, filter job.Filter) {
 	if len(filter.States) == 0 {
-		filter.States = []jobapi.State{jobapi.Failed}
+		filter.States = []job.State{job.Failed}
 	}
 	filter.TopLevel = false
-	page, err := jobs.List(cmd.Context(), jobapi.Query{Filter: filter, Limit: 1})
+	page, err := jobs.List(cmd.Context(), job.Query{Filter: filter, Limit: 1})
 	if err != nil || len(page.Jobs) == 0 {
 		return
 	}
@@ -71,10 +71,10 @@ func explainSkippedSteps(cmd *cobra.Command, jobs *jobclient.Client, filter joba
 }
 
 // isKeptStep reports whether a job is a failed step that no retry of its workflow would run.
-func isKeptStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
-	if j.State != jobapi.Failed || !strings.HasPrefix(j.ID, j.Parent+":") {
+func isKeptStep(ctx context.Context, jobs *jobclient.Client, j *job.Job) bool {
+	if j.State != job.Failed || !strings.HasPrefix(j.ID, j.Parent+":") {
 		return false
 	}
 	parent, err := jobs.Get(ctx, j.Parent)
-	return err == nil && (parent.State == jobapi.Succeeded || slices.Contains(parent.KeptSteps, j.ID))
+	return err == nil && (parent.State == job.Succeeded || slices.Contains(parent.KeptSteps, j.ID))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 )
@@ -44,9 +44,9 @@ func TestForget_ATenantMayLeaveOutItsPrefix(t *testing.T) {
 }
 
 func TestBatchNote_SaysWhyAWorkflowFailed(t *testing.T) {
-	j := &jobapi.Job{State: jobapi.Failed, Error: "no signal came in time", Children: map[jobapi.State]int{jobapi.Succeeded: 2}}
+	j := &job.Job{State: job.Failed, Error: "no signal came in time", Children: map[job.State]int{job.Succeeded: 2}}
 	require.Equal(t, j.Error, batchNote(j), "a list does not name the function")
-	j.Array = &jobapi.Array{Last: 1}
+	j.Array = &job.Array{Last: 1}
 	require.Equal(t, "2/2 succeeded", batchNote(j))
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -42,8 +42,8 @@ func newBatchWait() *cobra.Command {
 func (r *resolver) waitForBatchJobs(jobs *jobclient.Client, args []string) error {
 	cmd := r.cmd
 	var outcome error
-	var awaited []jobapi.Job
-	err := eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+	var awaited []job.Job
+	err := eachBatchJob(cmd.Context(), jobs, args, func(j job.Job) error {
 		j, err := r.awaitBatchJob(jobs, j.ID)
 		awaited = append(awaited, j)
 		if _, ended := errors.AsType[cmdutil.ExitCode](err); ended && cmd.Context().Err() == nil {
@@ -63,9 +63,9 @@ func (r *resolver) waitForBatchJobs(jobs *jobclient.Client, args []string) error
 
 // awaitBatchJob shows a job's progress until it ends, and returns the job as last seen and its exit
 // status. It outlasts any outage of the masters.
-func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) (jobapi.Job, error) {
+func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) (job.Job, error) {
 	ctx, line := r.cmd.Context(), &batchProgressLine{out: r.cmd.ErrOrStderr()}
-	j, connected := jobapi.Job{ID: id}, true
+	j, connected := job.Job{ID: id}, true
 	for wait := time.Duration(0); ; {
 		began := time.Now()
 		request, cancel := silence.Limit(ctx, 2*batchPoll) // a leader that hangs is soon replaced
@@ -125,11 +125,11 @@ type batchProgressLine struct {
 	out     io.Writer
 	drawn   bool
 	text    string
-	state   jobapi.State
+	state   job.State
 	printed time.Time
 }
 
-func (l *batchProgressLine) update(j *jobapi.Job) {
+func (l *batchProgressLine) update(j *job.Job) {
 	text := fmt.Sprintf("job %s: %s", j.ID, strings.ReplaceAll(string(j.State), "_", " "))
 	if detail := batchNote(j); detail != "" {
 		text += ": " + detail
@@ -157,16 +157,16 @@ func (l *batchProgressLine) notice(format string, args ...any) {
 }
 
 // finish reports the end of a job, and returns its exit status.
-func (l *batchProgressLine) finish(j *jobapi.Job) error {
+func (l *batchProgressLine) finish(j *job.Job) error {
 	text := fmt.Sprintf("job %s: %s", j.ID, j.State)
-	if j.Array != nil && j.Children[jobapi.Failed] > 0 {
+	if j.Array != nil && j.Children[job.Failed] > 0 {
 		text += fmt.Sprintf(": %s; see meros batch list %s --state failed", batchProgress(j), j.ID)
 	} else if detail := cmp.Or(j.Error, batchProgress(j)); detail != "" && detail != string(j.State) {
 		text += ": " + detail
 	}
 	l.notice("%s", text)
 	switch {
-	case j.State == jobapi.Succeeded:
+	case j.State == job.Succeeded:
 		return nil
 	case j.ExitStatus != nil && *j.ExitStatus > 0 && *j.ExitStatus < 256:
 		return cmdutil.ExitCode(*j.ExitStatus)

@@ -13,15 +13,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 func TestBatch_WaitingMembersHideNoOtherJob(t *testing.T) {
 	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
-	waiting := []jobapi.Job{{ID: "new"}, {ID: "a_3", Parent: "a"}, {ID: "a_2", Parent: "a"}, {ID: "a_1", Parent: "a"}, {ID: "held"}}
+	waiting := []job.Job{{ID: "new"}, {ID: "a_3", Parent: "a"}, {ID: "a_2", Parent: "a"}, {ID: "a_1", Parent: "a"}, {ID: "held"}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		query := r.URL.Query()
-		page := jobapi.Page{Jobs: slices.DeleteFunc(slices.Clone(waiting), func(j jobapi.Job) bool { return query.Has("top") && j.Parent != "" })}
+		page := job.Page{Jobs: slices.DeleteFunc(slices.Clone(waiting), func(j job.Job) bool { return query.Has("top") && j.Parent != "" })}
 		if limit, _ := strconv.Atoi(query.Get("limit")); len(page.Jobs) > limit {
 			page.Jobs, page.Next = page.Jobs[:limit], "1"
 		}

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -92,7 +92,7 @@ func scheduleItems(ctx context.Context, launcher *jobclient.Client) (items []Ite
 }
 
 func pauseItems(ctx context.Context, launcher *jobclient.Client) (items []Item, err error) {
-	counts, err := launcher.Count(ctx, jobapi.Filter{})
+	counts, err := launcher.Count(ctx, job.Filter{})
 	for _, c := range counts {
 		if c.Paused {
 			items = append(items, Item{Kind: "pause", Name: c.Name, JobName: c.Name})
@@ -102,7 +102,7 @@ func pauseItems(ctx context.Context, launcher *jobclient.Client) (items []Item, 
 }
 
 func queuedItems(ctx context.Context, launcher *jobclient.Client) (items []Item, err error) {
-	jobs, _, err := launcher.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{TopLevel: true}}, 0)
+	jobs, _, err := launcher.Collect(ctx, job.Query{Filter: job.Filter{TopLevel: true}}, 0)
 	for _, j := range jobs {
 		items = append(items, Item{Kind: kindBatch, Name: j.ID, JobName: j.Name, Role: j.Role})
 	}

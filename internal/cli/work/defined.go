@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -215,8 +215,8 @@ func (s *restSession) batchItems(ctx context.Context, limit int, notices io.Writ
 	return items, err
 }
 
-func newestBatchJobs(ctx context.Context, jobs *jobclient.Client, limit int, notices io.Writer) ([]jobapi.Job, error) {
-	found, more, err := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{TopLevel: true}}, limit)
+func newestBatchJobs(ctx context.Context, jobs *jobclient.Client, limit int, notices io.Writer) ([]job.Job, error) {
+	found, more, err := jobs.Collect(ctx, job.Query{Filter: job.Filter{TopLevel: true}}, limit)
 	if more {
 		cmdutil.PrintNotice(notices, "only the newest %d batch jobs are listed; meros batch --limit 0 lists all", len(found))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -144,10 +144,10 @@ func nameSilentSlave(tasks []client.Task) string {
 func (r *resolver) explainBatchJob(s *subject) (string, error) {
 	ctx, j := r.cmd.Context(), s.batch
 	state := strings.ReplaceAll(string(j.State), "_", " ")
-	if len(j.Children) > 0 && j.State == jobapi.Running {
+	if len(j.Children) > 0 && j.State == job.Running {
 		state = batchProgress(&j)
-		filter := jobapi.Filter{Parent: j.ID, States: []jobapi.State{jobapi.Waiting, jobapi.BackingOff}}
-		page, err := s.launcher.List(ctx, jobapi.Query{Filter: filter, OldestFirst: true, Limit: 1})
+		filter := job.Filter{Parent: j.ID, States: []job.State{job.Waiting, job.BackingOff}}
+		page, err := s.launcher.List(ctx, job.Query{Filter: filter, OldestFirst: true, Limit: 1})
 		if err == nil && len(page.Jobs) > 0 {
 			j, err = s.launcher.Get(ctx, page.Jobs[0].ID)
 			state += "; member " + j.ID

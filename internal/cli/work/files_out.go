@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/launcher"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -51,11 +51,11 @@ the others are downloaded, and the exit status is 1.`,
 }
 
 // endedJobs returns a job that has ended, or the members of an array that are in these states.
-func endedJobs(ctx context.Context, jobs *jobclient.Client, j jobapi.Job, limit int, states ...jobapi.State) ([]jobapi.Job, error) {
+func endedJobs(ctx context.Context, jobs *jobclient.Client, j job.Job, limit int, states ...job.State) ([]job.Job, error) {
 	if j.Array == nil {
-		return []jobapi.Job{j}, nil
+		return []job.Job{j}, nil
 	}
-	members, _, err := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{Parent: j.ID, States: states}, OldestFirst: true}, limit)
+	members, _, err := jobs.Collect(ctx, job.Query{Filter: job.Filter{Parent: j.ID, States: states}, OldestFirst: true}, limit)
 	for i := 0; i < len(members) && err == nil; i++ {
 		members[i], err = jobs.Get(ctx, members[i].ID)
 	}
@@ -67,12 +67,12 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 	if err != nil {
 		return err
 	}
-	sources, err := endedJobs(ctx, jobs, j, 0, jobapi.Succeeded, jobapi.Failed, jobapi.Cancelled)
-	sources = slices.DeleteFunc(sources, func(j jobapi.Job) bool { return j.State != jobapi.Succeeded && j.Outputs == "" })
+	sources, err := endedJobs(ctx, jobs, j, 0, job.Succeeded, job.Failed, job.Cancelled)
+	sources = slices.DeleteFunc(sources, func(j job.Job) bool { return j.State != job.Succeeded && j.Outputs == "" })
 	switch {
 	case err != nil:
 		return err
-	case j.State != jobapi.Succeeded && len(sources) == 0:
+	case j.State != job.Succeeded && len(sources) == 0:
 		return fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds, or with --out-on-failure when it ends; "+
 			"see meros batch show %[1]s", j.ID, j.State)
 	}
@@ -109,7 +109,7 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 const resultFile = "result.json"
 
 // listOutputs returns the files of a job, or else a result that was too large for its record.
-func (t *transfer) listOutputs(ctx context.Context, j *jobapi.Job) ([]files.Entry, error) {
+func (t *transfer) listOutputs(ctx context.Context, j *job.Job) ([]files.Entry, error) {
 	if hasOnlyStoredResult(j) {
 		return []files.Entry{{Path: resultFile, Mode: 0o644, Ref: offer.FileRef(j.Result)}}, nil
 	}
@@ -123,8 +123,8 @@ func (t *transfer) listOutputs(ctx context.Context, j *jobapi.Job) ([]files.Entr
 	return tree.Entries, nil
 }
 
-func hasOnlyStoredResult(j *jobapi.Job) bool {
-	return j.State == jobapi.Succeeded && j.Outputs == "" && files.IsRef(j.Result)
+func hasOnlyStoredResult(j *job.Job) bool {
+	return j.State == job.Succeeded && j.Outputs == "" && files.IsRef(j.Result)
 }
 
 // fetchCommand returns the command that downloads a job's files from the launcher that cmd has used.
@@ -145,10 +145,10 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 	if first, err := endedJobs(ctx, s.launcher, s.batch, 1); err != nil || len(first) == 0 || first[0].Logs == "" {
 		return false, nil
 	}
-	jobs, limit := []jobapi.Job{s.batch}, r.memberLimit()
+	jobs, limit := []job.Job{s.batch}, r.memberLimit()
 	if s.batch.Array != nil {
 		var err error
-		if jobs, _, err = s.launcher.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{Parent: s.id}, OldestFirst: true}, limit); err != nil {
+		if jobs, _, err = s.launcher.Collect(ctx, job.Query{Filter: job.Filter{Parent: s.id}, OldestFirst: true}, limit); err != nil {
 			return true, err
 		}
 	}

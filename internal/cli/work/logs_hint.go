@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -42,7 +42,7 @@ func (h *stderrHint) Write(b []byte) (int, error) {
 
 // wanted is false for a failed batch command, whose standard error is shown anyway.
 func (h *stderrHint) wanted(s *subject) bool {
-	failedCommand := s.batch.State == jobapi.Failed && s.batch.Function == ""
+	failedCommand := s.batch.State == job.Failed && s.batch.Function == ""
 	return !h.needless.Load() && !failedCommand
 }
 

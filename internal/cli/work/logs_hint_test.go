@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 // showLastLines prints nothing for a function.
 func TestLogs_FailedCallGetsTheHint(t *testing.T) {
 	var hint stderrHint
-	require.True(t, hint.wanted(&subject{batch: jobapi.Job{State: jobapi.Failed, Function: "mail"}}))
-	require.False(t, hint.wanted(&subject{batch: jobapi.Job{State: jobapi.Failed}}))
+	require.True(t, hint.wanted(&subject{batch: job.Job{State: job.Failed, Function: "mail"}}))
+	require.False(t, hint.wanted(&subject{batch: job.Job{State: job.Failed}}))
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 )
 
 func escapedForScreen(output string, chunk int) string {
@@ -62,7 +62,7 @@ func TestCheckComplete(t *testing.T) {
 		"followed to its end":      {members: 3, running: 1, shown: 1, followed: true, fails: true},
 	} {
 		s := &subject{kind: kindBatch, id: "a", ended: c.ended}
-		s.batch = jobapi.Job{Array: &jobapi.Array{First: 1, Last: c.members}, Children: map[jobapi.State]int{jobapi.Running: c.running}}
+		s.batch = job.Job{Array: &job.Array{First: 1, Last: c.members}, Children: map[job.State]int{job.Running: c.running}}
 		var notices strings.Builder
 		err := s.checkComplete(c.shown, maxLogInstances, c.followed, &notices)
 		require.Equal(t, c.fails, err != nil, "%s: %v", name, err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/chronos"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
@@ -81,10 +81,10 @@ type subject struct {
 	framework offer.FrameworkID // of a run or a framework
 	api       *restAPI          // of an app or a job; nil if only its tasks are known
 	job       chronos.Summary
-	batch     jobapi.Job
+	batch     job.Job
 	object    *kindapi.Object
 	launcher  *jobclient.Client
-	inSlot    *jobapi.Attempt // of batch, if the task is a call that has shared a slot
+	inSlot    *job.Attempt // of batch, if the task is a call that has shared a slot
 }
 
 func (s *subject) String() string { return kindWords(s.kind) + " " + s.id }
@@ -115,7 +115,7 @@ type inventory struct {
 	launcher          *jobclient.Client
 	apps              []marathonapi.Ref
 	jobs              []chronos.Summary
-	batch             []jobapi.Job // those that the launcher has matched
+	batch             []job.Job // those that the launcher has matched
 
 	appsListed, jobsListed bool // Marathon, or Chronos, has answered
 }

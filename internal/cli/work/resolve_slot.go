@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/master/client"
@@ -41,9 +41,9 @@ func (r *resolver) findInSlot(id string) *subject {
 	return found[0]
 }
 
-func (r *resolver) attemptInSlot(ctx context.Context, jobs *jobclient.Client, job, id string) *subject {
-	j, err := jobs.Get(ctx, job)
-	i := slices.IndexFunc(j.History, func(a jobapi.Attempt) bool { return a.Task == id && a.Slot != "" })
+func (r *resolver) attemptInSlot(ctx context.Context, jobs *jobclient.Client, jobID, id string) *subject {
+	j, err := jobs.Get(ctx, jobID)
+	i := slices.IndexFunc(j.History, func(a job.Attempt) bool { return a.Task == id && a.Slot != "" })
 	framework := offer.FrameworkID(j.Framework)
 	if err != nil || i < 0 || r.within != "" && r.within != framework {
 		return nil

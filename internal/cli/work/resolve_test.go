@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/chronos"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -41,7 +41,7 @@ func TestChoose(t *testing.T) {
 	} {
 		known.batch = nil
 		if text == "sweep" {
-			known.batch = []jobapi.Job{{ID: "sweep", State: jobapi.Running, Framework: "f-3"}}
+			known.batch = []job.Job{{ID: "sweep", State: job.Running, Framework: "f-3"}}
 		}
 		only, name := splitKind(text)
 		got := ""

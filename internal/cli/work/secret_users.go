@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
@@ -165,7 +165,7 @@ func addLaunchers(cmd *cobra.Command, s *restSession, users map[string][]string)
 }
 
 func addJobs(ctx context.Context, jobs *jobclient.Client, users map[string][]string) error {
-	counts, err := jobs.Count(ctx, jobapi.Filter{})
+	counts, err := jobs.Count(ctx, job.Filter{})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -43,8 +43,8 @@ func (r *resolver) findSlotCall(slot client.Task) slotCall {
 	}
 
 	slave, _ := r.master.FindSlave(ctx, string(slot.Slave))
-	running, _, _ := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{States: []jobapi.State{jobapi.Running}}}, maxCallsSearched)
-	runsInSlot := func(a jobapi.Attempt) bool { return a.Slot == string(slot.ID) && a.Ended.IsZero() }
+	running, _, _ := jobs.Collect(ctx, job.Query{Filter: job.Filter{States: []job.State{job.Running}}}, maxCallsSearched)
+	runsInSlot := func(a job.Attempt) bool { return a.Slot == string(slot.ID) && a.Ended.IsZero() }
 	for _, listed := range running {
 		if !slices.Contains(listed.Hosts, slave.Hostname) {
 			continue

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/launcher"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -220,16 +220,16 @@ func (f *submitFlags) spec(cmd *cobra.Command, args []string) (spec launcher.Tas
 }
 
 // submission returns the job as one task or as a gang.
-func (f *submitFlags) submission(spec launcher.Task) jobapi.Submission {
+func (f *submitFlags) submission(spec launcher.Task) job.Submission {
 	retry := &launcher.Retry{Failures: f.retries, MaxMemory: f.memory.most, MemoryFactor: f.memory.factor}
 	if !f.run.isGang() {
 		t := f.run.single(spec)
 		t.After, t.AfterAny, t.AfterFailure, t.Held, t.Retry = f.after[0], f.after[1], f.after[2], f.hold, retry
-		return jobapi.Submission{Tasks: []launcher.Task{t}}
+		return job.Submission{Tasks: []launcher.Task{t}}
 	}
 	g := f.run.gang(f.id, spec)
 	g.After, g.AfterAny, g.AfterFailure, g.Held, g.Retry = f.after[0], f.after[1], f.after[2], f.hold, retry
-	return jobapi.Submission{Groups: []launcher.Group{g}}
+	return job.Submission{Groups: []launcher.Group{g}}
 }
 
 // task returns what meros run would run for the command or the script.

@@ -8,14 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
 // forgetEarlier carries out --again: it frees the ID of a job that has ended.
-func (f *submitFlags) forgetEarlier(ctx context.Context, jobs *jobclient.Client, s jobapi.Submission) error {
+func (f *submitFlags) forgetEarlier(ctx context.Context, jobs *jobclient.Client, s job.Submission) error {
 	if !f.again {
 		return nil
 	}

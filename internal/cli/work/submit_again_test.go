@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 )
@@ -25,7 +25,7 @@ func TestSubmitAgain_GoesOnIfTheJobIsAlreadyForgotten(t *testing.T) {
 		})
 		flags := &submitFlags{again: true}
 		flags.id = "a"
-		return flags.forgetEarlier(t.Context(), jobs, jobapi.Submission{})
+		return flags.forgetEarlier(t.Context(), jobs, job.Submission{})
 	}
 
 	require.NoError(t, forgetWith(client.ErrNotFound), "a repeat after a lost answer finds nothing")
@@ -51,7 +51,7 @@ func TestForget_FreesAnIDWithoutARecord(t *testing.T) {
 	jobs := withRememberedID(&forgotten)
 	flags := &submitFlags{again: true}
 	flags.id = "a"
-	require.NoError(t, flags.forgetEarlier(t.Context(), jobs, jobapi.Submission{}))
+	require.NoError(t, flags.forgetEarlier(t.Context(), jobs, job.Submission{}))
 
 	cmd := new(cobra.Command)
 	cmd.SetContext(t.Context())

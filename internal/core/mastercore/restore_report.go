@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/offer"
-	holdapi "github.com/meros-project/meros/offer/hold"
+	"github.com/meros-project/meros/offer/hold"
 )
 
 // HoldCode is the code of the problem of a cluster on hold.
@@ -23,18 +23,18 @@ const (
 )
 
 // HoldReport describes the hold. It must be called on Step's goroutine, and changes nothing.
-func (c *Core) HoldReport() holdapi.Report {
+func (c *Core) HoldReport() hold.Report {
 	h := c.restored.record
 	if h == nil {
-		return holdapi.Report{}
+		return hold.Report{}
 	}
 	v := c.look()
-	r := holdapi.Report{OnHold: true, Copy: h.Copy, Saved: h.Saved, Since: h.Since, ResumesAt: v.timeOf(c.restored.resumesAt)}
+	r := hold.Report{OnHold: true, Copy: h.Copy, Saved: h.Saved, Since: h.Since, ResumesAt: v.timeOf(c.restored.resumesAt)}
 	for _, s := range c.slaves.all() {
 		if s.missing() {
 			r.MissingCount++
-			if len(r.Missing) < holdapi.MaxEntries {
-				r.Missing = append(r.Missing, holdapi.Slave{ID: s.info.ID, Hostname: s.info.Hostname, HadVolumes: s.hasVolumes})
+			if len(r.Missing) < hold.MaxEntries {
+				r.Missing = append(r.Missing, hold.Slave{ID: s.info.ID, Hostname: s.info.Hostname, HadVolumes: s.hasVolumes})
 			}
 		}
 	}
@@ -45,17 +45,17 @@ func (c *Core) HoldReport() holdapi.Report {
 		return true
 	})
 	for _, f := range c.frameworks.all() {
-		if len(r.Frameworks) >= holdapi.MaxEntries {
+		if len(r.Frameworks) >= hold.MaxEntries {
 			break
 		}
 		if f.state == frameworkLive && f.onHold {
-			r.Frameworks = append(r.Frameworks, holdapi.Framework{ID: f.info.ID, Name: f.info.Name, Connected: f.conn != 0,
+			r.Frameworks = append(r.Frameworks, hold.Framework{ID: f.info.ID, Name: f.info.Name, Connected: f.conn != 0,
 				Unreported: f.unreported(), Demands: demands[f.info.ID], Starts: f.announced(resumeStartsCode), Ends: f.announced(resumeEndsCode)})
 		}
 	}
-	c.eachEnding(0, func(e holdapi.Ending) {
+	c.eachEnding(0, func(e hold.Ending) {
 		r.EndingCount++
-		if len(r.Endings) < holdapi.MaxEntries {
+		if len(r.Endings) < hold.MaxEntries {
 			r.Endings = append(r.Endings, e)
 		}
 	})
@@ -79,7 +79,7 @@ func (f *framework) announced(code string) (texts []string) {
 
 // resumeEndsWork reports whether resuming a framework, or with zero the cluster, is known to end work.
 func (c *Core) resumeEndsWork(only uint32) (ends bool) {
-	c.eachEnding(only, func(holdapi.Ending) { ends = true })
+	c.eachEnding(only, func(hold.Ending) { ends = true })
 	c.eachHeld(only, func(_ uint32, f *framework) { ends = ends || len(f.announced(resumeEndsCode)) > 0 })
 	return ends
 }
@@ -140,7 +140,7 @@ func (c *Core) eachHeld(only uint32, visit func(uint32, *framework)) {
 }
 
 // eachEnding visits what the master ends when it resumes a framework, or with zero the cluster.
-func (c *Core) eachEnding(only uint32, visit func(holdapi.Ending)) {
+func (c *Core) eachEnding(only uint32, visit func(hold.Ending)) {
 	c.eachHeld(only, func(n uint32, f *framework) {
 		if f.conn == 0 && f.failoverLeft <= 0 {
 			for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).ownerNext {
@@ -149,10 +149,10 @@ func (c *Core) eachEnding(only uint32, visit func(holdapi.Ending)) {
 			return
 		}
 		for _, kill := range c.pendingKills(n) {
-			visit(holdapi.Ending{Framework: f.info.ID, Task: kill.Task, Slave: kill.Slave, Cause: endedByFramework})
+			visit(hold.Ending{Framework: f.info.ID, Task: kill.Task, Slave: kill.Slave, Cause: endedByFramework})
 		}
 		for _, shutdown := range c.pendingShutdowns(n) {
-			visit(holdapi.Ending{Framework: f.info.ID, Executor: shutdown.Executor, Slave: shutdown.Slave, Cause: endedByFramework})
+			visit(hold.Ending{Framework: f.info.ID, Executor: shutdown.Executor, Slave: shutdown.Slave, Cause: endedByFramework})
 		}
 	})
 	if only != 0 {
@@ -163,7 +163,7 @@ func (c *Core) eachEnding(only uint32, visit func(holdapi.Ending)) {
 			continue
 		}
 		for _, o := range s.orphans {
-			visit(holdapi.Ending{Framework: o.framework, Task: o.task, Executor: o.executor, Slave: s.info.ID, Cause: endedAsUnknown})
+			visit(hold.Ending{Framework: o.framework, Task: o.task, Executor: o.executor, Slave: s.info.ID, Cause: endedAsUnknown})
 		}
 		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
 			if c.tasks.records.get(slot).has(taskDuplicate) {
@@ -175,9 +175,9 @@ func (c *Core) eachEnding(only uint32, visit func(holdapi.Ending)) {
 	}
 }
 
-func (c *Core) visitRunning(slot uint32, cause string, visit func(holdapi.Ending)) {
+func (c *Core) visitRunning(slot uint32, cause string, visit func(hold.Ending)) {
 	if t := c.tasks.records.get(slot); !t.latest.Terminal() {
-		visit(holdapi.Ending{Framework: c.frameworks.get(t.framework).info.ID, Task: t.id(), Slave: c.slaves.get(t.slave).info.ID, Cause: cause})
+		visit(hold.Ending{Framework: c.frameworks.get(t.framework).info.ID, Task: t.id(), Slave: c.slaves.get(t.slave).info.ID, Cause: cause})
 	}
 }
 

@@ -38,8 +38,8 @@ type tally struct{ all, mute int }
 
 func (t tally) plus(o tally) tally { return tally{t.all + o.all, t.mute + o.mute} }
 
-// hold has the counts of witnesses and the times of the present hold.
-type hold struct {
+// unreachableHold has the counts of witnesses and the times of the present hold.
+type unreachableHold struct {
 	// Local slaves have the leader's host, and remote ones do not.
 	local, remote census
 
@@ -54,7 +54,7 @@ func (k census) plus(o census) census {
 	return census{k.permanent.plus(o.permanent), k.ephemeral.plus(o.ephemeral)}
 }
 
-func (h *hold) add(w witness, n int) {
+func (h *unreachableHold) add(w witness, n int) {
 	if !w.counted {
 		return
 	}
@@ -74,9 +74,9 @@ func (h *hold) add(w witness, n int) {
 	}
 }
 
-func (h *hold) fleet() census { return h.remote.plus(h.local) }
+func (h *unreachableHold) fleet() census { return h.remote.plus(h.local) }
 
-func (h *hold) witnesses() census {
+func (h *unreachableHold) witnesses() census {
 	if h.local.permanent.all+h.local.ephemeral.all == 1 { // of several slaves on the leader's host, none is its own
 		return h.remote
 	}
@@ -85,14 +85,14 @@ func (h *hold) witnesses() census {
 
 // excusesEphemeral reports whether permanent witnesses show that the leader's network works. Ephemeral
 // slaves that fall silent together have then been taken away, as spot machines are.
-func (h *hold) excusesEphemeral() bool {
+func (h *unreachableHold) excusesEphemeral() bool {
 	permanent := h.witnesses().permanent
 	answering := permanent.all - permanent.mute
 	return answering >= 2 && answering > permanent.mute
 }
 
 // unexcused returns the slaves of a census that count towards the hold and the brake.
-func (h *hold) unexcused(k census) tally {
+func (h *unreachableHold) unexcused(k census) tally {
 	if h.excusesEphemeral() {
 		k.ephemeral = tally{all: k.ephemeral.all - k.ephemeral.mute}
 	}

@@ -80,7 +80,7 @@ func (c *census) walkElements(field string, v reflect.Value) {
 var (
 	// outside has the packages that lead to other nodes or to the test, or that hold only buffers.
 	outside   = regexp.MustCompile(`^(context|testing|time|reflect|internal/.*|net.*|crypto/tls|bufio)$|/(aging|memtransport|isolationtest|bbolt)$`)
-	shortPath = regexp.MustCompile(`\w+(/internal/core)?$`)
+	shortPath = regexp.MustCompile(`\w+$`)
 	// holders have the types whose fields are named. Values and containers count for their holder.
 	holders = regexp.MustCompile(`meros/(internal/(core/\w*core|core/planner|core/registry|api|auth|host|proto|storage)|master|slave|framework|election|offer/allocator)`)
 )

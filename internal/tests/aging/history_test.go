@@ -32,7 +32,7 @@ var history = map[string]string{
 	"allocator.internTable.memo":        "Hierarchical.collectGarbage",
 	"allocator.internTable.index":       "Hierarchical.collectGarbage",
 	"console.statusLog.chunks":          "the most recent statuses",
-	"console.history.samples":           "the most recent samples",
+	"console.sampleHistory.samples":     "the most recent samples",
 	"review.Client.answers":             "a cache of limited size",
 
 	"frameworkcore.deliveries.updates":         "the most recent statuses",
@@ -46,6 +46,6 @@ var history = map[string]string{
 	"launchercore.Core.savedHistories":         "the most recent failures",
 	"launchercore.Core.records":                "forgetFailures",
 	"launchercore.clusterOutcomes.lastSuccess": "forgetFailures",
-	"chronos/internal/core.Core.deleted":       "maxDeleted",
+	"chronoscore.Core.deleted":                 "maxDeleted",
 	"controller.leadership.answered":           "maxAnswered",
 }

@@ -37,7 +37,7 @@ var storedKinds = map[string]map[string]string{
 		"group": nobodys, // runs nothing without an app
 	},
 	"chronos": {"j/": "job", "s/": "job", "r/": "job", "h/": "job"},
-	"controller/internal/core": {
+	"controller/internal/controllercore": {
 		"object/": "object", "task/": "object", "template/": "object", "value/": "object", "event/": "object", "destroy/": "volume",
 	},
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // loadTree parses the module once for all tests, which must not change the result.
-var loadTree = sync.OnceValues(func() ([]file, error) { return load(filepath.Join("..", "..", "..")) })
+var loadTree = sync.OnceValues(func() ([]file, error) { return load(filepath.Join("..", "..", ".."), isProduct) })
 
 func tree(t *testing.T) []file {
 	t.Helper()
@@ -100,7 +100,7 @@ func TestEveryFieldOfAConfigSaysItsDefaultOrThatItIsRequired(t *testing.T) {
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "x.go"), []byte("package x\ntype Config struct {\n// A is fine. Required.\nA int\n// B.\nB int\n}"), 0o600))
-	files, err := load(dir)
+	files, err := load(dir, isProduct)
 	require.NoError(t, err)
 	require.Equal(t, []string{"x.go: Config.B: the comment says neither what it defaults to nor that it is required"}, silentConfigs(files))
 }
@@ -139,7 +139,7 @@ func TestBreachesAreFound(t *testing.T) {
 		path := filepath.Join(dir, filepath.FromSlash(c.pkg))
 		require.NoError(t, os.MkdirAll(path, 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(path, "x.go"), []byte("package x\n"+c.source), 0o600))
-		files, err := load(dir)
+		files, err := load(dir, isProduct)
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(slices.Concat(check(files), foreignInSignatures(files)), "\n"), c.want, c.source)
 	}

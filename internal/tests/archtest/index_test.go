@@ -15,7 +15,7 @@ import (
 func TestIndexesNameEveryFile(t *testing.T) {
 	entry := regexp.MustCompile("(?m)^(?://   )?- `?([\\w*]+\\.go)`?: ")
 	for _, pkg := range []string{
-		"election/raft", "framework/chronos/internal/core", "framework/internal/launchercore", "framework/marathon/internal/marathoncore",
+		"election/raft", "framework/chronos/internal/chronoscore", "framework/internal/launchercore", "framework/marathon/internal/marathoncore",
 		"internal/core/frameworkcore", "internal/core/mastercore", "internal/core/planner", "internal/core/registry",
 		"internal/core/slavecore", "internal/host/founding", "internal/host/supervisor", "master", "master/internal/credentials", "offer/allocator", "slave",
 	} {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/sim"
@@ -133,7 +133,7 @@ func (r *run) startCluster(w world) {
 func (r *run) startMarathon() {
 	r.starts++
 	// Only the session has StandBy. The handler then answers reads at once, with the cluster at rest.
-	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: r.starts}, Probe: r.answerMarathon})
+	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: marathontypes.Config{Seed: r.starts}, Probe: r.answerMarathon})
 	require.NoError(r.t, err)
 	driver, err := driven.New(r.t.Context(), framework.Config{Name: "marathon", StandBy: true,
 		FailoverTimeout: forever, Capabilities: offer.PartitionAware | offer.KillingState}, m)

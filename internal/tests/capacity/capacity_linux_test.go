@@ -20,7 +20,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
-	mc "github.com/meros-project/meros/internal/testutil/memcluster"
+	"github.com/meros-project/meros/internal/testutil/memcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
@@ -36,9 +36,9 @@ const callers = 50
 
 func TestMain(m *testing.M) {
 	usual := debug.SetGCPercent(50) // a worker shares its node's cgroup, and has no limit of its own
-	slave.Supervise(task.Funcs(mc.Funcs()...))
+	slave.Supervise(task.Funcs(memcluster.Funcs()...))
 	debug.SetGCPercent(usual)
-	mc.Child()
+	memcluster.Child()
 	os.Exit(m.Run())
 }
 
@@ -64,10 +64,10 @@ func TestCapacity(t *testing.T) {
 // A run is a plan on its cluster.
 type run struct {
 	plan
-	*mc.Cluster
+	*memcluster.Cluster
 	leader   int
 	accepted int
-	counts   mc.Reply // the last ones
+	counts   memcluster.Reply // the last ones
 }
 
 func (p plan) play(t *testing.T) {
@@ -75,8 +75,8 @@ func (p plan) play(t *testing.T) {
 	t.Logf("%+v", p)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
-	cfg := mc.Config{Dir: testenv.WorkDir(t), Nodes: p.nodes, MiB: p.mib, KeepAtLeast: p.keepAtLeast}
-	require.NoError(t, mc.With(ctx, cfg, func(c *mc.Cluster) (err error) {
+	cfg := memcluster.Config{Dir: testenv.WorkDir(t), Nodes: p.nodes, MiB: p.mib, KeepAtLeast: p.keepAtLeast}
+	require.NoError(t, memcluster.With(ctx, cfg, func(c *memcluster.Cluster) (err error) {
 		r := &run{plan: p, Cluster: c}
 		for _, phase := range []struct {
 			name string
@@ -90,7 +90,7 @@ func (p plan) play(t *testing.T) {
 			peak, _ := c.Totals()
 			t.Logf("%s: %v, peak %d MiB, %d accepted, %v", phase.name, time.Since(began).Round(time.Second), peak>>20, r.accepted, r.counts.States)
 			if *profiles != "" {
-				err = errors.Join(err, c.Do(r.leader, mc.Order{Do: mc.Heap, Name: filepath.Join(*profiles, filepath.Base(t.Name())+"-"+phase.name)}))
+				err = errors.Join(err, c.Do(r.leader, memcluster.Order{Do: memcluster.Heap, Name: filepath.Join(*profiles, filepath.Base(t.Name())+"-"+phase.name)}))
 			}
 		}
 		return err
@@ -99,7 +99,7 @@ func (p plan) play(t *testing.T) {
 
 // start waits for a first result, so that a slave which is not ready cannot pass for a standstill.
 func (r *run) start() error {
-	first := mc.Order{Do: mc.Submit, Shape: mc.Shape{Concurrency: r.Concurrency}, First: -1, N: 1, Read: true}
+	first := memcluster.Order{Do: memcluster.Submit, Shape: memcluster.Shape{Concurrency: r.Concurrency}, First: -1, N: 1, Read: true}
 	return errors.Join(r.Do(0, first), r.findLeader())
 }
 
@@ -120,12 +120,12 @@ func open(states map[job.State]int) (n int) {
 func (r *run) fill() error {
 	scripts, err := r.fillShares()
 	if err == nil && r.paused {
-		err = r.Do(r.leader, mc.Order{Do: mc.Pause, Name: mc.Step})
+		err = r.Do(r.leader, memcluster.Order{Do: memcluster.Pause, Name: memcluster.Step})
 	}
 	if err != nil {
 		return err
 	}
-	reply, err := r.Ask(r.leader, mc.Order{Do: mc.Submit, Shape: r.Shape, N: r.jobs, Callers: callers, Read: r.read})
+	reply, err := r.Ask(r.leader, memcluster.Order{Do: memcluster.Submit, Shape: r.Shape, N: r.jobs, Callers: callers, Read: r.read})
 	if err != nil {
 		return err
 	}
@@ -145,10 +145,10 @@ func (r *run) fillShares() (n int, _ error) {
 		return 0, nil
 	}
 	for _, tenant := range []string{"a", "b"} {
-		if err := r.Do(r.leader, mc.Order{Do: mc.Pause, Name: tenant + "-script"}); err != nil {
+		if err := r.Do(r.leader, memcluster.Order{Do: memcluster.Pause, Name: tenant + "-script"}); err != nil {
 			return 0, err
 		}
-		reply, err := r.Ask(r.leader, mc.Order{Do: mc.Scripts, Name: tenant, Shape: mc.Shape{Input: r.script}, N: 1 << 20, Callers: 4})
+		reply, err := r.Ask(r.leader, memcluster.Order{Do: memcluster.Scripts, Name: tenant, Shape: memcluster.Shape{Input: r.script}, N: 1 << 20, Callers: 4})
 		if err != nil {
 			return 0, err
 		}
@@ -163,7 +163,7 @@ func (r *run) fillShares() (n int, _ error) {
 // awaitStandstill lets the accepted jobs grow as far as they can.
 func (r *run) awaitStandstill() error {
 	changed := time.Now()
-	_, err := r.Await(r.leader, func(now mc.Reply) bool {
+	_, err := r.Await(r.leader, func(now memcluster.Reply) bool {
 		if now.States[job.Running] > 0 || !maps.Equal(now.States, r.counts.States) {
 			changed = time.Now()
 		}
@@ -179,7 +179,7 @@ func (r *run) checkHeap() error {
 	for _, n := range r.counts.States {
 		allowed += n * (3000 + 600*r.Labels + 2*r.Error)
 	}
-	reply, err := r.Ask(r.leader, mc.Order{Do: mc.Heap})
+	reply, err := r.Ask(r.leader, memcluster.Order{Do: memcluster.Heap})
 	if reply.LiveHeap > int64(allowed) {
 		return fmt.Errorf("%d MiB are live, but %v explain only %d", reply.LiveHeap>>20, r.counts.States, allowed>>20)
 	}
@@ -203,7 +203,7 @@ func (r *run) moveLeader() error {
 		return nil
 	}
 	r.Kill(r.leader)
-	if err := errors.Join(r.Do((r.leader+1)%r.nodes, mc.Order{Do: mc.Count}), r.Start(r.leader)); err != nil {
+	if err := errors.Join(r.Do((r.leader+1)%r.nodes, memcluster.Order{Do: memcluster.Count}), r.Start(r.leader)); err != nil {
 		return err
 	}
 	return r.checkLoaded()
@@ -220,22 +220,22 @@ func (r *run) checkLoaded() error {
 }
 
 func (r *run) drain() (err error) {
-	var orders []mc.Order
+	var orders []memcluster.Order
 	if r.cancel {
-		orders = append(orders, mc.Order{Do: mc.Cancel})
+		orders = append(orders, memcluster.Order{Do: memcluster.Cancel})
 	}
-	for _, name := range []string{mc.Step, "a-script", "b-script"} {
-		orders = append(orders, mc.Order{Do: mc.Resume, Name: name})
+	for _, name := range []string{memcluster.Step, "a-script", "b-script"} {
+		orders = append(orders, memcluster.Order{Do: memcluster.Resume, Name: name})
 	}
 	if r.Waits {
-		orders = append(orders, mc.Order{Do: mc.Signal, Shape: r.Shape, N: r.accepted + callers, Callers: callers})
+		orders = append(orders, memcluster.Order{Do: memcluster.Signal, Shape: r.Shape, N: r.accepted + callers, Callers: callers})
 	}
 	if err := r.Do(r.leader, orders...); err != nil {
 		return err
 	}
 	mustSucceed := r.Error == 0 || r.Depth > 0
-	failed := func(now mc.Reply) bool { return mustSucceed && now.TopLevel[job.Failed] > 0 }
-	r.counts, err = r.Await(r.leader, func(now mc.Reply) bool { return failed(now) || open(now.States) == 0 })
+	failed := func(now memcluster.Reply) bool { return mustSucceed && now.TopLevel[job.Failed] > 0 }
+	r.counts, err = r.Await(r.leader, func(now memcluster.Reply) bool { return failed(now) || open(now.States) == 0 })
 	if failed(r.counts) {
 		return fmt.Errorf("jobs have failed: %v", r.counts.TopLevel)
 	}
@@ -245,7 +245,7 @@ func (r *run) drain() (err error) {
 // submitAgain comes before checkHeap, whose collection would refresh the guard's reading.
 func (r *run) submitAgain() error {
 	for i := range r.nodes {
-		again := mc.Order{Do: mc.Submit, Shape: mc.Shape{Concurrency: r.Concurrency, RandomIDs: r.RandomIDs},
+		again := memcluster.Order{Do: memcluster.Submit, Shape: memcluster.Shape{Concurrency: r.Concurrency, RandomIDs: r.RandomIDs},
 			First: r.jobs + i*callers, N: callers, Callers: callers, Read: true}
 		if err := r.Do(i, again); err != nil {
 			return err

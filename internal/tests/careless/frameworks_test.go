@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
@@ -176,7 +176,7 @@ func playAuthorize(h *host) {
 	m := h.call(marathon.New, marathon.Config{Store: store.InCluster(), Framework: h.frameworkConfig()}).(*marathon.Marathon)
 	h.run(m.Run)
 	h.pass(5 * time.Second)
-	h.call(m.Call, marathon.Request{Do: marathon.Create, Body: []byte(`{"id":"/a","cmd":"true"}`), Authorize: func(c core.Claim) *spec.Error {
+	h.call(m.Call, marathon.Request{Do: marathon.Create, Body: []byte(`{"id":"/a","cmd":"true"}`), Authorize: func(c marathontypes.Claim) *spec.Error {
 		h.at("marathon.Request.Authorize", c)
 		return nil
 	}})

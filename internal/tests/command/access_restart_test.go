@@ -67,7 +67,7 @@ func refuseWithoutMasters(t *testing.T, kind string) {
 	policy := filepath.Join(c.dir, "policy.json")
 	require.NoError(t, os.WriteFile(policy, []byte(`{"mode":"enforce","rules":[{"principals":["node"],"grant":"admin"}]}`), 0o600))
 	operate := func(args ...string) string {
-		out, errs, code := meros(t, slices.Concat(args, []string{"--master", c.seeds}, c.tls)...)
+		out, errs, code := runMeros(t, slices.Concat(args, []string{"--master", c.seeds}, c.tls)...)
 		require.Zero(t, code, errs)
 		return out
 	}

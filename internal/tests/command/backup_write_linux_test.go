@@ -100,7 +100,7 @@ func TestBackup_KeyAndFlags(t *testing.T) {
 		"--backup-every":               {"--backup", dir, "--backup-key", key.Public()[0], "--backup-every", "-1h"},
 		"backup place":                 {"--backup", keyFile, "--backup-key", key.Public()[0]},
 	} {
-		_, said, code := meros(t, append([]string{"master", "--work-dir", filepath.Join(dir, "master")}, flags...)...)
+		_, said, code := runMeros(t, append([]string{"master", "--work-dir", filepath.Join(dir, "master")}, flags...)...)
 		require.Equal(t, 2, code, said)
 		require.Contains(t, said, want)
 		require.NotContains(t, strings.ToUpper(said), private)

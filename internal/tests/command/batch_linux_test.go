@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework/launcher"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -23,7 +23,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func (u cliUser) batchJob(id string) (j jobapi.Job) {
+func (u cliUser) batchJob(id string) (j job.Job) {
 	u.t.Helper()
 	testenv.Eventually(u.t, "the job "+id+" is shown", func() bool {
 		u.decode(&j, "batch", "show", id)
@@ -156,7 +156,7 @@ func TestBatch(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(notes, "gate"), nil, 0o644))
 		require.Zero(t, waiter.wait())
 		require.Equal(t, []int{1, 1, 1}, []int{starts("1"), starts("2"), starts("3")})
-		require.Equal(t, jobapi.Succeeded, u.batchJob("hello").State)
+		require.Equal(t, job.Succeeded, u.batchJob("hello").State)
 	})
 
 	step("a teardown deletes the jobs, and the masters go on", func() {
@@ -224,9 +224,9 @@ func writeTempFile(t *testing.T, content string) string {
 func TestBatch_FindsTheLauncherOfAProgram(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	cfg := embedded.Config{NoSlave: true, NoConsole: true}
+	cfg := meros.Config{NoSlave: true, NoConsole: true}
 	cfg.Master.Election = election.Standalone()
-	n, err := embedded.New(cfg)
+	n, err := meros.New(cfg)
 	require.NoError(t, err)
 	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	require.NoError(t, err)

@@ -54,7 +54,7 @@ func TestDevStartsMarathonAndChronos(t *testing.T) {
 		"must not be set with --demo":  {"--demo", "--work-dir", dir},
 		"must be HOST:PORT with --dem": {"--demo", "--marathon", "none"},
 	} {
-		_, errs, code := meros(t, append([]string{"dev", "--listen", free[0], "--slave-listen", free[1]}, flags...)...)
+		_, errs, code := runMeros(t, append([]string{"dev", "--listen", free[0], "--slave-listen", free[1]}, flags...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}

@@ -40,7 +40,7 @@ func TestSlaveOnAFullDisk(t *testing.T) {
 		return c.args("run", "--cpus", "0.1", "--mem", "64", "--disk", "40", "--", "sh", "-c", line)
 	}
 	for i := range 6 {
-		_, errs, code := meros(t, run("head -c 25000000 /dev/zero > f")...)
+		_, errs, code := runMeros(t, run("head -c 25000000 /dev/zero > f")...)
 		require.Zero(t, code, "task %d: %s", i, errs)
 	}
 	require.Contains(t, s.said(), "deleted sandboxes of ended tasks early")
@@ -69,13 +69,13 @@ func TestSlaveOnAFullDisk(t *testing.T) {
 		args = append(args, "--env", fmt.Sprintf("V%d=%s", i, strings.Repeat("x", 100_000)))
 	}
 	args = append(args, "--", "true")
-	large := []*job{background(t, args...), background(t, args...)}
+	large := []*backgroundRun{background(t, args...), background(t, args...)}
 	testenv.Eventually(t, "the journal waits", func() bool { return strings.Contains(s.said(), "disk is full") })
 	require.NoError(t, os.Remove(filler))
 	for _, p := range large {
 		p.wait() // one may have failed before there was room
 	}
-	_, errs, code := meros(t, run("true")...)
+	_, errs, code := runMeros(t, run("true")...)
 	require.Zero(t, code, errs)
 	s.signal(syscall.SIGTERM)
 	require.Zero(t, s.exit())

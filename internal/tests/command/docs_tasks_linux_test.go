@@ -61,7 +61,7 @@ func TestDocsTasksCommandsRun(t *testing.T) {
 			testenv.Eventually(t, "the output arrives", func() bool { return strings.Contains(attached.stdout.String(), want[n]) })
 			attached.end()
 		default:
-			out, errs, code := meros(t, args...)
+			out, errs, code := runMeros(t, args...)
 			require.Zero(t, code, "%s: %s", line, errs)
 			require.Regexp(t, want[n], out, line)
 		}

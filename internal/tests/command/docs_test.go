@@ -301,13 +301,13 @@ func (h *hosts) run(line string) {
 		startNode(t, h.dir, "slave", h.inside(h.arguments(line), "slave")...)
 	case "run":
 		if strings.Contains(line, "--health-cmd") {
-			out, errs, code := meros(t, h.arguments(strings.Replace(line, "sleep 15", "sleep 1", 1))...)
+			out, errs, code := runMeros(t, h.arguments(strings.Replace(line, "sleep 15", "sleep 1", 1))...)
 			require.Equal(t, 143, code, errs)
 			require.Equal(t, "hi\n", out)
 			require.Contains(t, errs, "it failed its health check 3 times in a row")
 			break
 		}
-		out, errs, code := meros(t, h.arguments(line)...)
+		out, errs, code := runMeros(t, h.arguments(line)...)
 		switch image := strings.Contains(line, "--image"); {
 		case image && mayHaveImages():
 			require.Zero(t, code, errs)
@@ -328,7 +328,7 @@ func (h *hosts) run(line string) {
 			args[1] = row.ID
 		}
 		if command == "exec" {
-			out, errs, code := meros(t, args...)
+			out, errs, code := runMeros(t, args...)
 			require.Zero(t, code, errs)
 			require.Regexp(t, `^[a-z]+\n$`, out)
 		} else {
@@ -340,7 +340,7 @@ func (h *hosts) run(line string) {
 		waiting.end()
 	case "members":
 		testenv.Eventually(t, "three masters and a slave are listed", func() bool { // what is shown may be a moment old
-			out, errs, code := meros(t, h.arguments(line)...)
+			out, errs, code := runMeros(t, h.arguments(line)...)
 			require.Zero(t, code, errs)
 			return strings.Count(out, "\n") == 5
 		})
@@ -354,7 +354,7 @@ func (h *hosts) run(line string) {
 				return false
 			}
 			args[1] = tasks[len(tasks)-1].FrameworkID
-			out, errs, code := meros(t, args...)
+			out, errs, code := runMeros(t, args...)
 			require.Zero(t, code, errs)
 			return strings.Contains(out, args[1]+" in *")
 		})

@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/cli"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -133,7 +133,7 @@ func TestElections_ADeadSlaveOnlyDelays(t *testing.T) {
 	c.slaves[0].kill()
 	c.masters[c.seeds].start()
 	c.awaitLeader()
-	out, notices, code := meros(t, c.args("slaves")...)
+	out, notices, code := runMeros(t, c.args("slaves")...)
 	assert.Zero(t, code)
 	assert.Contains(t, out, "s-1")
 	assert.Equal(t, "meros: the new leader has not yet heard from 1 of 1 slaves; waiting up to 10s\n", notices)
@@ -252,7 +252,7 @@ func (c *electionCluster) startProgram(master string) {
 	address := reservePorts(t, 1)[0]
 	credentials, err := pki.Open(t.Context(), pki.Config{Dir: t.TempDir(), Address: address, Token: c.token("daemon", "framework").Token})
 	require.NoError(t, err)
-	n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{master}, Credentials: credentials})
+	n, err := meros.New(meros.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{master}, Credentials: credentials})
 	require.NoError(t, err)
 	require.NoError(t, n.Register("daemon", daemons.Serve))
 	require.NoError(t, n.Register("queue", queue.Serve))
@@ -260,7 +260,7 @@ func (c *electionCluster) startProgram(master string) {
 	running.Go(func() { t.Logf("the program has ended: %v", n.Run(t.Context())) }) // the last cases may lock it out
 	t.Cleanup(running.Wait)
 	c.admin.awaitPrinted(t, "NAME", "get", "daemon")
-	require.NoError(t, queue.SetPeriodic(t.Context(), jobapi.Periodic{Name: "yearly", Every: 365 * 24 * time.Hour, Task: task("true")}))
+	require.NoError(t, queue.SetPeriodic(t.Context(), job.Periodic{Name: "yearly", Every: 365 * 24 * time.Hour, Task: task("true")}))
 }
 
 // No slave can run these commands, which must not hide the reason that the user can act on.

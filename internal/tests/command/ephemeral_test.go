@@ -28,15 +28,15 @@ func TestEphemeral_VanishedSlavesLeaveNoProblem(t *testing.T) {
 	kept.kill()
 	spot.kill()
 	testenv.Eventually(t, "only the permanent slave is left", func() bool {
-		out, _, _ := meros(t, c.args("status")...)
+		out, _, _ := runMeros(t, c.args("status")...)
 		return strings.Contains(out, "(kept-host) is unreachable") && !strings.Contains(out, "spot-host")
 	})
 
-	out, errs, code := meros(t, c.args("gone", "--unreachable-for", "1ms", "--yes")...)
+	out, errs, code := runMeros(t, c.args("gone", "--unreachable-for", "1ms", "--yes")...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "kept-host")
 	testenv.Eventually(t, "its problem ends", func() bool {
-		out, _, _ := meros(t, c.args("status")...)
+		out, _, _ := runMeros(t, c.args("status")...)
 		return strings.Contains(out, "no-slaves") && !strings.Contains(out, "slave-unreachable")
 	})
 }

@@ -19,17 +19,17 @@ func TestAFrameworkThatWaitsIsExplained(t *testing.T) {
 	framework, slave := c.tasks()[0].FrameworkID, c.tasks()[0].SlaveID
 
 	// It has what it wanted, and wants no more.
-	out, errs, code := meros(t, c.args("explain", framework)...)
+	out, errs, code := runMeros(t, c.args("explain", framework)...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, framework+" in *")
-	narrow, errs, code := meros(t, c.args("explain", framework, "--role", "*", "--slave", slave)...)
+	narrow, errs, code := runMeros(t, c.args("explain", framework, "--role", "*", "--slave", slave)...)
 	require.Zero(t, code, errs)
 	require.True(t, strings.HasPrefix(narrow, framework+" in *"), narrow)
-	other, errs, code := meros(t, c.args("explain", framework, "--role", "web")...)
+	other, errs, code := runMeros(t, c.args("explain", framework, "--role", "web")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, framework+" in web: is not subscribed to the role: subscribe to role web\n", other)
 
-	text, errs, code := meros(t, c.args("explain", framework, "--role", "web", "--json")...)
+	text, errs, code := runMeros(t, c.args("explain", framework, "--role", "web", "--json")...)
 	require.Zero(t, code, errs)
 	var answer struct {
 		Text     string
@@ -40,7 +40,7 @@ func TestAFrameworkThatWaitsIsExplained(t *testing.T) {
 	require.Equal(t, "not-subscribed", answer.Findings[0].Cause)
 
 	for _, wrong := range [][]string{{"f-99"}, {framework, "--slave", "s-99"}} {
-		out, errs, code := meros(t, c.args("explain", wrong...)...)
+		out, errs, code := runMeros(t, c.args("explain", wrong...)...)
 		require.Equal(t, 1, code, errs)
 		require.Empty(t, out)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)

@@ -62,7 +62,7 @@ func TestWhatACommandNeedsIsFetchedFirst(t *testing.T) {
 	c := fetchingSlave(t, "--fetch-allow", "127.0.0.0/8", "--fetch-files", files)
 	small := []string{"--cpus", "0.1", "--mem", "32"}
 	run := func(args ...string) (string, string, int) {
-		return meros(t, c.args("run", append(small[:4:4], args...)...)...)
+		return runMeros(t, c.args("run", append(small[:4:4], args...)...)...)
 	}
 	out, errs, code := run("--uri", s.URL+"/app.tgz,extract,cache", "--uri", s.URL+"/words.txt", "--uri", "file://"+files+"/local,as=data/local",
 		"--", "bin/app", "done")
@@ -108,7 +108,7 @@ func TestLoopbackAndFilesAreClosedByDefault(t *testing.T) {
 	defer s.Close()
 	c := fetchingSlave(t)
 	for uri, want := range map[string]string{s.URL + "/x": "127.0.0.1 is a loopback address, which this slave does not allow", "file:///etc/passwd": "this slave allows no file URIs"} {
-		_, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--uri", uri, "--", "true")...)
+		_, errs, code := runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--uri", uri, "--", "true")...)
 		require.Equal(t, 1, code)
 		require.Contains(t, errs, want)
 	}

@@ -34,7 +34,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	require.Contains(t, message, "this is process "+strconv.Itoa(second.cmd.Process.Pid))
 	master.kill()
 
-	_, errs, code := meros(t, "master", "--listen", reservePorts(t, 1)[0], "--work-dir", dir, "--cluster", "other")
+	_, errs, code := runMeros(t, "master", "--listen", reservePorts(t, 1)[0], "--work-dir", dir, "--cluster", "other")
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), `"meros"`)
 	require.Contains(t, lastLine(errs), `"other"`)
@@ -46,7 +46,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	master.signal(os.Interrupt)
 	require.Zero(t, master.exit())
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "raft.db"), old, 0o600))
-	_, errs, code = meros(t, master.args...)
+	_, errs, code = runMeros(t, master.args...)
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), "older")
 	marks := regexp.MustCompile(`term \d+, entry \d+`).FindAllString(lastLine(errs), -1)
@@ -72,7 +72,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 		return false
 	}
 	testenv.Eventually(t, "the slave is listed", func() bool { return listed(c) })
-	_, errs, code := meros(t, "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", dir)
+	_, errs, code := runMeros(t, "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), dir)
 	require.Contains(t, lastLine(errs), "process "+strconv.Itoa(slave.cmd.Process.Pid))
@@ -108,7 +108,7 @@ func TestAPortInUseIsNamed(t *testing.T) {
 		{"dev", "--listen", c.seeds, "--slave-listen", reservePorts(t, 1)[0]},
 		{"dev", "--listen", reservePorts(t, 1)[0], "--slave-listen", c.seeds},
 	} {
-		_, errs, code := meros(t, args...)
+		_, errs, code := runMeros(t, args...)
 		require.Equal(t, 1, code, "%v: %s", args, errs)
 		require.Contains(t, lastLine(errs), c.seeds, "%v", args)
 		require.Contains(t, lastLine(errs), "address already in use", "%v", args)

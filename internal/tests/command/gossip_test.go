@@ -57,7 +57,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.Equal(t, server.MemberRow{ID: "db-1", Address: "127.0.0.1:5432", Role: "database", State: "alive",
 		Tags: map[string]string{discovery.TagRole: "database", discovery.TagAddress: "127.0.0.1:5432", "shard": "7"}}, rows[0])
 	require.Equal(t, addresses[0], rows[1].Address)
-	table, errs, code := meros(t, "members", "--join", addresses[1], "--gossip-key", file)
+	table, errs, code := runMeros(t, "members", "--join", addresses[1], "--gossip-key", file)
 	require.Zero(t, code, errs)
 	require.Contains(t, table, "alive, leader")
 	require.Contains(t, table, "db-1")
@@ -96,7 +96,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.NoError(t, database.UpdateTags(map[string]string{discovery.TagRole: "database"}))
 
 	wrong, _ := keyFile(t, 'w')
-	var strangers []*job
+	var strangers []*backgroundRun
 	for _, args := range [][]string{{"--gossip-key", wrong}, {}, {"--gossip-key", file, "--cluster", "other"}} {
 		strangers = append(strangers, background(t, append([]string{"members", "--join", addresses[1]}, args...)...))
 	}
@@ -107,7 +107,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 		require.Contains(t, s.stderr.String(), addresses[1])
 		require.Contains(t, s.stderr.String(), "--gossip-key")
 	}
-	_, errs, code = meros(t, "members", "--join", addresses[1], "--gossip-key", "/none")
+	_, errs, code = runMeros(t, "members", "--join", addresses[1], "--gossip-key", "/none")
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "/none")
 }
@@ -135,7 +135,7 @@ func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
 	agree := func(keys, want string) {
 		write(client, keys)
 		testenv.Eventually(t, "both have the keys "+want, func() bool {
-			out, _, code := meros(t, "members", "--json", "--join", addresses[1], "--gossip-key", client)
+			out, _, code := runMeros(t, "members", "--json", "--join", addresses[1], "--gossip-key", client)
 			return code == 0 && strings.Count(out, `"keys": "`+want+`"`) == 2 && strings.Count(out, `"alive"`) == 2
 		})
 	}
@@ -165,7 +165,7 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 	startNode(t, dir, "master-2", args(1)...)
 	seeds := strings.Join(addresses[:2], ",")
 	testenv.Eventually(t, "two form a cluster", func() bool { return len(list[server.MemberRow](t, "members", "--master", seeds)) == 2 })
-	_, errs, code := meros(t, args(2)...)
+	_, errs, code := runMeros(t, args(2)...)
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, lastLine(errs), "3 masters were discovered")
 	require.Contains(t, lastLine(errs), addresses[0])
@@ -242,7 +242,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 	for i, m := range masters {
 		testenv.Eventually(t, "the leader says that there is another", func() bool { return strings.Contains(m.said(), line) })
 		require.Contains(t, m.said(), "master="+both[1-i].seeds)
-		_, errs, code := meros(t, "members", "--master", both[i].seeds, "--add", both[1-i].seeds)
+		_, errs, code := runMeros(t, "members", "--master", both[i].seeds, "--add", both[1-i].seeds)
 		require.Equal(t, 1, code)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 		require.Contains(t, errs, "the master at "+both[1-i].seeds+" refuses")

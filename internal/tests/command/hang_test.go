@@ -46,7 +46,7 @@ func startOnZooKeeper(t *testing.T) *cluster {
 func testHang(t *testing.T, c *cluster) {
 	const commands = 4
 	release := filepath.Join(openFolder(t), "release")
-	var jobs []*job
+	var jobs []*backgroundRun
 	for i := range commands {
 		jobs = append(jobs, background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 			fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done; exit %d", release, 10+i))...))

@@ -14,9 +14,9 @@ func TestHelpIsTheSameBothWays(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
 	for _, cmd := range cli.NewRoot().Commands() {
-		asFlag, _, code := meros(t, cmd.Name(), "--help")
+		asFlag, _, code := runMeros(t, cmd.Name(), "--help")
 		require.Zero(t, code)
-		asCommand, _, code := meros(t, "help", cmd.Name())
+		asCommand, _, code := runMeros(t, "help", cmd.Name())
 		require.Zero(t, code)
 		require.Equal(t, asFlag, asCommand)
 		if cmd.IsAvailableCommand() { // a topic has no --help
@@ -28,10 +28,10 @@ func TestHelpIsTheSameBothWays(t *testing.T) {
 
 func TestHelpForACommandThatThereIsNotIsAsThatCommand(t *testing.T) {
 	t.Parallel()
-	_, want, code := meros(t, "nosuch")
+	_, want, code := runMeros(t, "nosuch")
 	require.Equal(t, 2, code)
 	require.Contains(t, want, `"nosuch"`)
-	out, errs, code := meros(t, "help", "nosuch")
+	out, errs, code := runMeros(t, "help", "nosuch")
 	require.Equal(t, 2, code)
 	require.Empty(t, out)
 	require.Equal(t, want, errs)

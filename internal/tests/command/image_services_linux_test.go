@@ -34,7 +34,7 @@ func serviceImage(t *testing.T, script, stopSignal string, files map[string]stri
 
 // A namedTask is a running `meros run`.
 type namedTask struct {
-	*job
+	*backgroundRun
 	c    *cluster
 	name string
 }
@@ -76,7 +76,7 @@ func (n namedTask) id() (id string) {
 // exec runs a shell line in the task's container.
 func (n namedTask) exec(line string) string {
 	n.t.Helper()
-	out, errs, code := meros(n.t, n.c.args("exec", "-n", n.id(), "--", "sh", "-ec", line)...)
+	out, errs, code := runMeros(n.t, n.c.args("exec", "-n", n.id(), "--", "sh", "-ec", line)...)
 	require.Zero(n.t, code, "%s%s", out, errs)
 	return out
 }

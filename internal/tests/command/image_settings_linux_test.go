@@ -23,7 +23,7 @@ func TestImageStartsAsWithDocker(t *testing.T) {
 		"saved\n":  {"Volumes": object{"/data": object{}}, "Cmd": []string{"/bin/sh", "-c", "echo 1 > /data/state && echo saved"}},
 	} {
 		image := isolationtest.Image{Programs: []string{"sh"}, Config: config}.Write(t)
-		out, errs, _ := meros(t, c.args("run", "--image", "layout:"+image)...)
+		out, errs, _ := runMeros(t, c.args("run", "--image", "layout:"+image)...)
 		require.Equal(t, want, out, errs)
 	}
 
@@ -31,7 +31,7 @@ func TestImageStartsAsWithDocker(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "start.sh")
 	require.NoError(t, os.WriteFile(script, []byte("#!/bin/bash\necho ran\n"), 0o755))
 	image := isolationtest.Image{Programs: []string{"sh", script}, Config: object{"Entrypoint": []string{"/bin/start.sh"}}}.Write(t)
-	_, errs, code := meros(t, c.args("run", "--image", "layout:"+image)...)
+	_, errs, code := runMeros(t, c.args("run", "--image", "layout:"+image)...)
 	require.NotZero(t, code)
 	require.Contains(t, errs, `/bin/start.sh: its interpreter "/bin/bash"`)
 }

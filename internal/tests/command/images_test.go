@@ -32,7 +32,7 @@ func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
 		`none.json": must be a config.json as docker login writes it, but the file cannot be read`: {"--image-credentials", dir + "/none.json"},
 		`but the file is not JSON`:                                                                 {"--image-credentials", write("bad.json", "secret")},
 	} {
-		_, errs, code := meros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
+		_, errs, code := runMeros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 		require.NotContains(t, errs, "secret")
@@ -43,7 +43,7 @@ func TestRun_RefusesBadImageFlags(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"run: no command": {}, `--image "a b": "a b": contains a space`: {"--image", "a b", "--", "true"}} {
-		_, errs, code := meros(t, append([]string{"run", "--master", "127.0.0.1:1"}, args...)...)
+		_, errs, code := runMeros(t, append([]string{"run", "--master", "127.0.0.1:1"}, args...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}
@@ -59,7 +59,7 @@ func TestACommandRunsInAnImage(t *testing.T) {
 		Config: map[string]any{"Cmd": []string{"/bin/cat", "/greeting"}}}.Write(t)
 	c := fetchingSlave(t, "--image-folder", dir)
 	run := func(image string, args ...string) (string, string, int) {
-		return meros(t, c.args("run", append([]string{"--cpus", "0.1", "--mem", "32", "--image", image}, args...)...)...)
+		return runMeros(t, c.args("run", append([]string{"--cpus", "0.1", "--mem", "32", "--image", image}, args...)...)...)
 	}
 	out, errs, code := run("layout:" + dir)
 	require.Zero(t, code, errs)

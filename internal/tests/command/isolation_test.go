@@ -30,11 +30,11 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 		`--ready-supervisors "-1": must be 0 or more`:                             {"--ready-supervisors", "-1"},
 		`--sandbox-age "-1s": must be more than zero`:                             {"--sandbox-age", "-1s"},
 	} {
-		_, errs, code := meros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
+		_, errs, code := runMeros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}
-	_, errs, code := meros(t, "dev", "--isolation", "jail")
+	_, errs, code := runMeros(t, "dev", "--isolation", "jail")
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, `--isolation "jail": must be of process, gpu, cgroup`)
 }
@@ -45,7 +45,7 @@ func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64",
 		"--isolation", "process,cgroup")
-	_, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--", "sh", "-c",
+	_, errs, code := runMeros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--", "sh", "-c",
 		"head -c 100000000 /dev/zero | tail -c 99000000 | wc -c; exec sleep 1000")
 	require.NotZero(t, code)
 	require.Contains(t, errs, "memory limit of 32.0 MiB exceeded: maximum usage ")
@@ -59,7 +59,7 @@ func TestATaskOverItsDiskFailsWithTheNumbers(t *testing.T) {
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64;disk:64",
 		"--isolation", "process,disk,ports", "--work-dir", dir+"/work")
-	_, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--disk", "2", "--", "sh", "-c",
+	_, errs, code := runMeros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--disk", "2", "--", "sh", "-c",
 		"head -c 4194304 /dev/zero > data; exec sleep 1000")
 	require.NotZero(t, code)
 	require.Contains(t, errs, "disk limit of 2.0 MiB exceeded: the sandbox holds ")

@@ -20,7 +20,7 @@ func TestJobs_OneOffWithRoleAndGPUsThenRunWaitAndHistory(t *testing.T) {
 		"--resources", "cpus(ml):1;mem:512;disk:512;gpus:1")
 	_, api := c.serve("chronos", "--failure-retry", "1ms")
 	jobs := func(args ...string) (string, string, int) {
-		return meros(t, append([]string{"jobs", "--master", c.seeds}, args...)...)
+		return runMeros(t, append([]string{"jobs", "--master", c.seeds}, args...)...)
 	}
 	testenv.Eventually(t, "Chronos leads", func() bool { _, _, code := jobs(); return code == 0 })
 	dir := openFolder(t)

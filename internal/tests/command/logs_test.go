@@ -17,14 +17,14 @@ func TestLogsAndNames(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	fails := func(code int, want string, args ...string) {
 		t.Helper()
-		out, errs, got := meros(t, c.args(args[0], args[1:]...)...)
+		out, errs, got := runMeros(t, c.args(args[0], args[1:]...)...)
 		require.Equal(t, code, got, errs)
 		require.Empty(t, out)
 		require.Regexp(t, want, errs)
 	}
 	release := filepath.Join(openFolder(t), "release")
 	script := `printf 'a\000\377\n'; until test -e ` + release + `; do sleep 0.1; done; echo b`
-	var runs []*job
+	var runs []*backgroundRun
 	for range 2 {
 		runs = append(runs, background(t, c.args("run", "--name", "twin", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...))
 	}

@@ -29,7 +29,7 @@ func (c *cluster) voters() map[string]server.MemberRow {
 func (c *cluster) token(more ...string) (token string) {
 	c.t.Helper()
 	testenv.Eventually(c.t, "a token is made", func() bool {
-		out, errs, code := meros(c.t, c.args("members", append([]string{"--token"}, more...)...)...)
+		out, errs, code := runMeros(c.t, c.args("members", append([]string{"--token"}, more...)...)...)
 		if token = strings.TrimSpace(out); code != 0 {
 			c.t.Log(errs)
 		}
@@ -65,7 +65,7 @@ func (c *cluster) change(args ...string) {
 	var errs string
 	testenv.Eventually(c.t, strings.Join(args, " "), func() bool {
 		var code int
-		_, errs, code = meros(c.t, c.args("members", args...)...)
+		_, errs, code = runMeros(c.t, c.args("members", args...)...)
 		if code != 0 {
 			c.t.Log(errs)
 		}
@@ -115,7 +115,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	var leader string
 	testenv.Eventually(t, "one of the old ones leads", func() bool {
 		if leader = c.leader(); leader == fourth { // there was an election
-			_, _, _ = meros(t, c.args("members", "--transfer", first)...)
+			_, _, _ = runMeros(t, c.args("members", "--transfer", first)...)
 		}
 		return leader != fourth
 	})
@@ -188,13 +188,13 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	require.Len(t, c.voters(), 3)
 	testenv.Eventually(t, "the command is still known", func() bool { return c.running("steady") == 1 })
 
-	table, errs, code := meros(t, c.args("members")...)
+	table, errs, code := runMeros(t, c.args("members")...)
 	require.Zero(t, code, errs)
 	lines := strings.Split(strings.TrimSpace(table), "\n")
 	require.Equal(t, []string{"ID", "ADDRESS", "ROLE", "STATE", "VERSION"}, strings.Fields(lines[0]))
 	require.Len(t, lines, 5, table)
 	require.Equal(t, 1, strings.Count(table, "leader"), table)
-	built, _, _ := meros(t, "version") // the program may have a VCS stamp, which a test binary lacks
+	built, _, _ := runMeros(t, "version") // the program may have a VCS stamp, which a test binary lacks
 	require.Equal(t, 4, strings.Count(table, strings.Fields(built)[1]), table)
 	require.Equal(t, 2, strings.Count(table, "voter"), table)
 	require.Contains(t, table, "connected", "the slave")
@@ -228,7 +228,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 		{[]string{"--add", "nowhere"}, 2, []string{"--add", "nowhere", "HOST:PORT"}},
 		{[]string{"--id", "m-1"}, 2, []string{"--id", "--add"}},
 	} {
-		out, errs, code := meros(t, c.args("members", test.args...)...)
+		out, errs, code := runMeros(t, c.args("members", test.args...)...)
 		require.Equal(t, test.code, code, "%v: %s", test.args, errs)
 		require.Empty(t, out)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
@@ -237,7 +237,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 		}
 	}
 	nobody := reservePorts(t, 2)
-	_, errs, code := meros(t, "members", "--master", strings.Join(nobody, ","))
+	_, errs, code := runMeros(t, "members", "--master", strings.Join(nobody, ","))
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, nobody[0])
 	require.Contains(t, errs, nobody[1])
@@ -289,7 +289,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 		{[]string{"master", "--work-dir", empty, "--listen", third, "--token", spare}, 2, []string{"--token", "--new-member"}},
 		{[]string{"master", "--work-dir", empty, "--listen", third, "--new-member", "--non-voter"}, 2, []string{"--non-voter", "needs --token"}},
 	} {
-		_, errs, code := meros(t, test.args...)
+		_, errs, code := runMeros(t, test.args...)
 		require.Equal(t, test.code, code, "%v: %s", test.args, errs)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 		for _, w := range test.want {

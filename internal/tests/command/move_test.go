@@ -43,7 +43,7 @@ func TestAClusterMovesToZooKeeperAndBackWhileATaskRuns(t *testing.T) {
 	stop()
 	secret := filepath.Join(c.dir, "zk")
 	require.NoError(t, os.WriteFile(secret, []byte("zk://meros:secret@"+zk+"/moved\n"), 0o600))
-	out, errs, code := meros(t, "snapshot", "restore", first, "--zk", "file://"+secret)
+	out, errs, code := runMeros(t, "snapshot", "restore", first, "--zk", "file://"+secret)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, raft.ClusterID)
 	require.Contains(t, out, "with --zk and empty work directories")
@@ -56,7 +56,7 @@ func TestAClusterMovesToZooKeeperAndBackWhileATaskRuns(t *testing.T) {
 	same()
 
 	// The path is a cluster's now: it is not filled a second time.
-	_, errs, code = meros(t, "snapshot", "restore", first, "--zk", "file://"+secret)
+	_, errs, code = runMeros(t, "snapshot", "restore", first, "--zk", "file://"+secret)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, `is not empty: it belongs to the cluster "meros"`)
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
@@ -68,7 +68,7 @@ func TestAClusterMovesToZooKeeperAndBackWhileATaskRuns(t *testing.T) {
 	require.Greater(t, ensemble.Index, raft.Index)
 	stop()
 	back := filepath.Join(c.dir, "back")
-	_, errs, code = meros(t, "snapshot", "restore", second, "--work-dir", back, "--advertise", addresses[2])
+	_, errs, code = runMeros(t, "snapshot", "restore", second, "--work-dir", back, "--advertise", addresses[2])
 	require.Zero(t, code, errs)
 	c.masters[addresses[2]] = startNode(t, c.dir, "back", "master", "--listen", addresses[2], "--work-dir", back)
 	same()

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/service"
@@ -30,8 +30,8 @@ type daemonSpec struct {
 }
 
 // serveKind runs a controller on a node that is neither master nor slave.
-func serveKind(t *testing.T, c *appsCluster, kind string, serve service.Func) *embedded.Node {
-	n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{c.seeds}})
+func serveKind(t *testing.T, c *appsCluster, kind string, serve service.Func) *meros.Node {
+	n, err := meros.New(meros.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{c.seeds}})
 	require.NoError(t, err)
 	require.NoError(t, n.Register(kind, serve))
 	ended := make(chan error, 1)

@@ -23,7 +23,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	do := func(code int, why string, command string, args ...string) string {
 		t.Helper()
-		out, errs, got := meros(t, c.args(command, args...)...)
+		out, errs, got := runMeros(t, c.args(command, args...)...)
 		require.Equal(t, code, got, "%s %v: %s", command, args, errs)
 		require.Contains(t, errs, why)
 		return out
@@ -139,7 +139,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 		case "GET_TASKS":
 			require.Contains(t, out, `"state":"TASK_RUNNING"`)
 		case "UPDATE_QUOTA":
-			text, errs, code := meros(t, c.args("quota", "web")...)
+			text, errs, code := runMeros(t, c.args("quota", "web")...)
 			require.Zero(t, code, errs)
 			require.Contains(t, strings.Join(strings.Fields(text), " "), "web none cpus:4")
 		case "DRAIN_AGENT":
@@ -159,7 +159,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 }
 
 // endDrained waits for a `meros run` whose slave is being drained. Its output has gone to a pipe, so it fails.
-func endDrained(t *testing.T, job *job) {
+func endDrained(t *testing.T, job *backgroundRun) {
 	t.Helper()
 	require.Equal(t, 1, job.wait())
 	require.Contains(t, job.stderr.String(), "is being drained")

@@ -38,7 +38,7 @@ func TestTheOperationsPageRuns(t *testing.T) {
 		testenv.Eventually(t, strings.Join(args, " "), func() bool {
 			var errs string
 			var code int
-			if out, errs, code = meros(t, args...); code != 0 {
+			if out, errs, code = runMeros(t, args...); code != 0 {
 				t.Log(errs)
 			}
 			return code == 0
@@ -83,7 +83,7 @@ func TestTheOperationsPageRuns(t *testing.T) {
 			c.masters[survivor].kill()
 			require.Contains(t, carry(args), "ok: ")
 			require.NoError(t, os.Truncate(filepath.Join(c.dir, "master-4", "raft.db"), 10_000))
-			_, errs, code := meros(t, args...)
+			_, errs, code := runMeros(t, args...)
 			require.Equal(t, 1, code)
 			require.Contains(t, errs, "raft.db is damaged")
 		case "master --refill-from":

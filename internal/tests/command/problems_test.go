@@ -21,7 +21,7 @@ func TestStatusCheck(t *testing.T) {
 		t.Helper()
 		testenv.Eventually(t, pattern, func() bool {
 			var code int
-			out, _, code = meros(t, c.args("status", flags...)...)
+			out, _, code = runMeros(t, c.args("status", flags...)...)
 			return code == exit && regexp.MustCompile(pattern).MatchString(out)
 		})
 		return out

@@ -30,10 +30,10 @@ func TestSlaveFetchesThroughProxyWithinTheTasksDisk(t *testing.T) {
 	startNodeWithEnv(t, []string{"HTTP_PROXY=" + proxy.URL, "NO_PROXY=", "no_proxy="}, c.dir, "slave", c.args("slave", "--listen", reservePorts(t, 1)[0],
 		"--work-dir", c.dir+"/slave", "--resources", "cpus:2;mem:512;disk:100", "--fetch-allow", "0.0.0.0/32")...)
 
-	out, errs, code := meros(t, c.args("run", "--uri", origin+"/file", "--", "cat", "file")...)
+	out, errs, code := runMeros(t, c.args("run", "--uri", origin+"/file", "--", "cat", "file")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, origin+"/file", out)
-	_, errs, code = meros(t, c.args("run", "--disk", "2", "--uri", origin+"/large.tar,extract", "--", "true")...)
+	_, errs, code = runMeros(t, c.args("run", "--disk", "2", "--uri", origin+"/large.tar,extract", "--", "true")...)
 	require.NotZero(t, code)
 	require.Contains(t, errs, "its files need more than 2.0 MiB (REASON_CONTAINER_LIMITATION_DISK)")
 }

@@ -20,7 +20,7 @@ func TestQueueExplainsAndPreemptionReclaims(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	do := func(args ...string) string {
 		t.Helper()
-		out, errs, code := meros(t, c.args(args[0], args[1:]...)...)
+		out, errs, code := runMeros(t, c.args(args[0], args[1:]...)...)
 		require.Zero(t, code, errs)
 		return out
 	}
@@ -62,7 +62,7 @@ func TestQueueAndQuotaRefuseBadFlags(t *testing.T) {
 		`--preempt "all": must be guarantee, share or none`: {"quota", "web", "--preempt=all"},
 		`--deadline "-1s": must not be below zero`:          {"drain", "s-1", "--deadline", "-1s"},
 	} {
-		_, errs, code := meros(t, append(args, "--master", reservePorts(t, 1)[0])...)
+		_, errs, code := runMeros(t, append(args, "--master", reservePorts(t, 1)[0])...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}

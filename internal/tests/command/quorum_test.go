@@ -55,12 +55,12 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	third.kill()
 	survivor.kill()
 	testenv.Eventually(t, "the masters are listed where nobody leads", func() bool {
-		out, errs, code := meros(t, c.args("members")...)
+		out, errs, code := runMeros(t, c.args("members")...)
 		return code == 1 && strings.Count(out, "does not answer") == 2 && strings.Count(out, "\n") == 4 && strings.Contains(errs, "no master is the leader at the moment")
 	})
 	recover := []string{"recover-quorum", "--work-dir", filepath.Join(c.dir, survivor.name)}
 
-	out, errs, code := meros(t, recover...)
+	out, errs, code := runMeros(t, recover...)
 	require.Equal(t, 1, code, errs)
 	require.Empty(t, out)
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
@@ -73,7 +73,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	second.kill()
 
 	check := ownedByAnother(t, filepath.Join(c.dir, survivor.name))
-	out, errs, code = meros(t, recover...)
+	out, errs, code = runMeros(t, recover...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, addresses[0]+" is a cluster of its own")
 	require.Contains(t, out, addresses[1])
@@ -95,11 +95,11 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	require.Greater(t, after.Reign, about.Reign)
 	release()
 
-	_, errs, code = meros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, "nothing"))
+	_, errs, code = runMeros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, "nothing"))
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "is not a master's data directory")
 	require.NoDirExists(t, filepath.Join(c.dir, "nothing"))
-	_, errs, code = meros(t, "recover-quorum")
+	_, errs, code = runMeros(t, "recover-quorum")
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "--work-dir")
 }
@@ -116,7 +116,7 @@ func TestRecoverQuorum_AfterOneOfTwoMastersIsEmptied(t *testing.T) {
 	emptied.kill()
 	require.NoError(t, os.RemoveAll(emptiedDir))
 	testenv.Eventually(t, "the other has stopped leading, and so cannot refill it", func() bool {
-		_, errs, _ := meros(t, c.args("members")...)
+		_, errs, _ := runMeros(t, c.args("members")...)
 		return strings.Contains(errs, "no master is the leader")
 	})
 	emptied.start()
@@ -124,7 +124,7 @@ func TestRecoverQuorum_AfterOneOfTwoMastersIsEmptied(t *testing.T) {
 
 	emptied.kill()
 	intact.kill()
-	_, errs, code := meros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, intact.name))
+	_, errs, code := runMeros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, intact.name))
 	require.Zero(t, code, errs)
 	intact.start()
 	require.NoError(t, os.RemoveAll(emptiedDir))

@@ -123,8 +123,8 @@ func (n *node) said() string {
 	return string(b)
 }
 
-// meros runs the program to its end.
-func meros(t *testing.T, args ...string) (stdout, stderr string, code int) {
+// runMeros runs the program to its end.
+func runMeros(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	stdout, stderr, code, err := run(args...)
 	require.NoError(t, err, "meros %s; stderr: %s", strings.Join(args, " "), stderr)
@@ -143,8 +143,8 @@ func run(args ...string) (stdout, stderr string, code int, err error) {
 	return stdout, stderr, cmd.ProcessState.ExitCode(), err
 }
 
-// A job is one run of the program in the background.
-type job struct {
+// A backgroundRun is one run of the program in the background.
+type backgroundRun struct {
 	t              *testing.T
 	cmd            *exec.Cmd
 	stdout, stderr harness.Buffer
@@ -152,9 +152,9 @@ type job struct {
 }
 
 // background starts the program and does not wait for it.
-func background(t *testing.T, args ...string) *job {
+func background(t *testing.T, args ...string) *backgroundRun {
 	t.Helper()
-	p := &job{t: t, cmd: exec.Command(binary, args...)}
+	p := &backgroundRun{t: t, cmd: exec.Command(binary, args...)}
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
 	p.process = harness.Background(t, p.cmd)
 	t.Cleanup(func() {
@@ -166,14 +166,14 @@ func background(t *testing.T, args ...string) *job {
 }
 
 // end interrupts a command, which ends its task.
-func (p *job) end() {
+func (p *backgroundRun) end() {
 	p.t.Helper()
 	require.NoError(p.t, p.cmd.Process.Signal(os.Interrupt))
 	require.Equal(p.t, 130, p.wait())
 }
 
 // wait returns the exit status, -1 if a signal has ended the program.
-func (p *job) wait() int {
+func (p *backgroundRun) wait() int {
 	p.t.Helper()
 	return harness.ExitCode(p.t, "the command", p.process)
 }
@@ -190,7 +190,7 @@ func openFolder(t *testing.T) string {
 // list decodes the JSON output of a command; nil while there is no leader to ask.
 func list[T any](t *testing.T, args ...string) []T {
 	t.Helper()
-	out, _, code := meros(t, append(args, "--json")...)
+	out, _, code := runMeros(t, append(args, "--json")...)
 	if code != 0 {
 		return nil
 	}
@@ -301,16 +301,16 @@ func startByGossip(t *testing.T) *cluster {
 func TestRunStreamsOutputAndTakesOverTheExitStatus(t *testing.T) {
 	t.Parallel()
 	c := startByAddress(t)
-	out, errs, code := meros(t, "run", "--master", c.seeds, "--cpus", "1", "--mem", "64", "--", "sh", "-c", "echo hi; echo oops >&2; exit 3")
+	out, errs, code := runMeros(t, "run", "--master", c.seeds, "--cpus", "1", "--mem", "64", "--", "sh", "-c", "echo hi; echo oops >&2; exit 3")
 	require.Equal(t, 3, code, errs)
 	require.Equal(t, "hi\n", out)
 	require.Contains(t, errs, "oops\n")
 
-	out, errs, code = meros(t, "run", "--master", c.seeds, "--cpus", "0.1", "--mem", "32", "--on", "rack=slave-2", "-e", "GREETING=hello", "--", "sh", "-c", `echo "$GREETING"; kill -9 $$`)
+	out, errs, code = runMeros(t, "run", "--master", c.seeds, "--cpus", "0.1", "--mem", "32", "--on", "rack=slave-2", "-e", "GREETING=hello", "--", "sh", "-c", `echo "$GREETING"; kill -9 $$`)
 	require.Equal(t, 137, code, errs)
 	require.Equal(t, "hello\n", out)
 
-	_, errs, code = meros(t, "run", "--master", c.seeds, "--cpus", "0.1", "--mem", "32", "--", "/no/such/program")
+	_, errs, code = runMeros(t, "run", "--master", c.seeds, "--cpus", "0.1", "--mem", "32", "--", "/no/such/program")
 	require.NotZero(t, code)
 	require.Contains(t, errs, "/no/such/program")
 }
@@ -461,7 +461,7 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 		{[]string{"explain", "f-1", "--master", "nowhere"}, []string{"--master", "nowhere", "HOST:PORT"}},
 		{[]string{"version", "please"}, []string{"please"}},
 	} {
-		out, errs, code := meros(t, c.args...)
+		out, errs, code := runMeros(t, c.args...)
 		require.Equal(t, 2, code, "%v: %s", c.args, errs)
 		require.Empty(t, out, "%v", c.args)
 		require.Equal(t, 1, strings.Count(errs, "\n"), "%v: %s", c.args, errs)
@@ -473,15 +473,15 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 
 func TestHelpAndVersion(t *testing.T) {
 	t.Parallel()
-	out, _, code := meros(t, "--help")
+	out, _, code := runMeros(t, "--help")
 	require.Zero(t, code)
 	for _, name := range []string{"dev", "master", "slave", "run", "tasks", "explain", "members", "replay", "version", "exec", "attach"} {
 		require.Contains(t, out, "  "+name+" ")
-		help, _, code := meros(t, name, "--help")
+		help, _, code := runMeros(t, name, "--help")
 		require.Zero(t, code)
 		require.Contains(t, help, "Usage:")
 	}
-	out, _, code = meros(t, "version")
+	out, _, code = runMeros(t, "version")
 	require.Zero(t, code)
 	require.True(t, strings.HasPrefix(out, "meros "), out)
 }
@@ -493,7 +493,7 @@ func TestDevIsAClusterInOneProcess(t *testing.T) {
 	var out string
 	testenv.Eventually(t, "a command runs", func() bool {
 		var code int
-		out, _, code = meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "echo", "hello")
+		out, _, code = runMeros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "echo", "hello")
 		return code == 0
 	})
 	require.Equal(t, "hello\n", out)

@@ -54,7 +54,7 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 	script := "while [ ! -e " + release + " ]; do sleep 0.05; done; exit 5"
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "1", "--mem", "64", "--", "sh", "-c", script)...)
 	testenv.Eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
-	_, errs, code := meros(t, c.args("run", "--name", "quick", "--cpus", "0.1", "--mem", "32", "--", "true")...)
+	_, errs, code := runMeros(t, c.args("run", "--name", "quick", "--cpus", "0.1", "--mem", "32", "--", "true")...)
 	require.Zero(t, code, errs)
 	task := c.tasks()[0]
 
@@ -64,7 +64,7 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 		if len(files) == 0 {
 			return false
 		}
-		out, _, code := meros(t, "replay", files[len(files)-1])
+		out, _, code := runMeros(t, "replay", files[len(files)-1])
 		return code == 0 && strings.Contains(out, "TASK_FINISHED")
 	})
 	c.masters[leader].kill()
@@ -85,7 +85,7 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 		require.NotEmpty(t, files)
 		require.LessOrEqual(t, len(files), 2)
 		for _, f := range files {
-			out, errs, code := meros(t, "replay", f)
+			out, errs, code := runMeros(t, "replay", f)
 			require.Zero(t, code, errs)
 			require.Regexp(t, decided, out)
 			require.Contains(t, out, "master "+m+", reign ")
@@ -95,21 +95,21 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 	// What the leader knew at its end.
 	last := recordings(t, records[leader])
 	file := last[len(last)-1]
-	out, errs, code := meros(t, "replay", file)
+	out, errs, code := runMeros(t, "replay", file)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "after a crash")
 	require.Contains(t, out, `note slave admitted`)
-	books, errs, code := meros(t, "replay", file, "--describe")
+	books, errs, code := runMeros(t, "replay", file, "--describe")
 	require.Zero(t, code, errs)
 	require.Regexp(t, `(?m)^`+task.ID+` .*TASK_RUNNING`, books)
-	early, errs, code := meros(t, "replay", file, "--describe", "--at", "+0s")
+	early, errs, code := runMeros(t, "replay", file, "--describe", "--at", "+0s")
 	require.Zero(t, code, errs)
 	require.NotContains(t, early, task.ID)
-	later, errs, code := meros(t, "replay", file, "--at", "+1h")
+	later, errs, code := runMeros(t, "replay", file, "--at", "+1h")
 	require.Zero(t, code, errs)
 	require.Len(t, strings.Split(strings.TrimSpace(later), "\n"), 2, "nothing is left to decide")
 
-	out, errs, code = meros(t, "replay", file, "--json")
+	out, errs, code = runMeros(t, "replay", file, "--json")
 	require.Zero(t, code, errs)
 	require.Regexp(t, decided, errs)
 	for i, l := range strings.Split(strings.TrimSpace(out), "\n") {
@@ -124,49 +124,49 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 	}
 
 	for _, other := range [][]string{{file, "--describe"}, {file, "--explain", "f-1"}, {file, "--drain", "s-1"}, {records[leader]}} {
-		out, errs, code = meros(t, append([]string{"replay", "--json"}, other...)...)
+		out, errs, code = runMeros(t, append([]string{"replay", "--json"}, other...)...)
 		require.Equal(t, 2, code, other)
 		require.Empty(t, out)
 		require.Contains(t, errs, "--json")
 	}
 
-	why, errs, code := meros(t, "replay", file, "--explain", task.FrameworkID)
+	why, errs, code := runMeros(t, "replay", file, "--explain", task.FrameworkID)
 	require.Zero(t, code, errs)
 	require.Contains(t, why, task.FrameworkID)
-	_, errs, code = meros(t, "replay", file, "--explain", "f-99")
+	_, errs, code = runMeros(t, "replay", file, "--explain", "f-99")
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "f-99")
 
 	// What if.
-	out, errs, code = meros(t, "replay", file, "--drain", task.SlaveID, "--for", "10m")
+	out, errs, code = runMeros(t, "replay", file, "--drain", task.SlaveID, "--for", "10m")
 	require.Zero(t, code, errs)
 	other := map[string]string{"s-1": "s-2", "s-2": "s-1"}[task.SlaveID]
 	require.Regexp(t, `(?m)^`+task.ID+` .*`+task.SlaveID+` +`+other+` `, out)
 	require.Contains(t, out, "1 tasks displaced, of which 0 wait")
-	out, errs, code = meros(t, "replay", file, "--drain", "s-1,s-2")
+	out, errs, code = runMeros(t, "replay", file, "--drain", "s-1,s-2")
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "1 tasks displaced, of which 1 wait")
-	out, errs, code = meros(t, "replay", file, "--add-framework", "batch=q,4,cpus:1;mem:64", "--limit", "q=cpus:2", "--for", "5m")
+	out, errs, code = runMeros(t, "replay", file, "--add-framework", "batch=q,4,cpus:1;mem:64", "--limit", "q=cpus:2", "--for", "5m")
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "4 tasks added, of which 2 wait")
-	out, errs, code = meros(t, "replay", file, "--quota", "q=cpus:100")
+	out, errs, code = runMeros(t, "replay", file, "--quota", "q=cpus:100")
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "refused: quota of role q: ")
-	_, errs, code = meros(t, "replay", file, "--drain", "s-9")
+	_, errs, code = runMeros(t, "replay", file, "--drain", "s-9")
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "s-9")
 
 	// Folders, and what is no recording.
-	out, errs, code = meros(t, "replay", records[leader])
+	out, errs, code = runMeros(t, "replay", records[leader])
 	require.Zero(t, code, errs)
 	require.Len(t, strings.Split(strings.TrimSpace(out), "\n"), 1+len(last))
 	require.Contains(t, out, filepath.Base(file))
 	bad := filepath.Join(c.dir, "bad.rec")
 	require.NoError(t, os.WriteFile(bad, []byte("nothing"), 0o600))
-	_, errs, code = meros(t, "replay", bad)
+	_, errs, code = runMeros(t, "replay", bad)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "not a recording")
-	_, errs, code = meros(t, "replay", filepath.Join(c.dir, "none"))
+	_, errs, code = runMeros(t, "replay", filepath.Join(c.dir, "none"))
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "none")
 }

@@ -70,11 +70,11 @@ func TestLogs_TakesTasksOnlyFromTheirScheduler(t *testing.T) {
 		"backup --chronos " + server.URL + "/nightly": "/f-3/tasks/ct:3:0:backup/",
 		"clean": "is the id of a task in f-9; job:clean is another thing of that name",
 	} {
-		out, errs, code := meros(t, append([]string{"logs", "--master", server.URL}, strings.Fields(line)...)...)
+		out, errs, code := runMeros(t, append([]string{"logs", "--master", server.URL}, strings.Fields(line)...)...)
 		assert.Zero(t, code, "%s: %s", line, errs)
 		assert.Contains(t, out+errs, want, line)
 		require.LessOrEqual(t, strings.Count(out, "\n"), 1, line)
 	}
-	_, errs, _ := meros(t, "logs", "--master", server.URL, "lost")
+	_, errs, _ := runMeros(t, "logs", "--master", server.URL, "lost")
 	require.Contains(t, errs, "job lost has run, but no slave that answers has a record of it")
 }

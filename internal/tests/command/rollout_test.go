@@ -74,7 +74,7 @@ func TestRun_MaxTimeExcludesTheFetch(t *testing.T) {
 	}))
 	defer slow.Close()
 	c := fetchingSlave(t, "--fetch-allow", "127.0.0.0/8")
-	out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--max-time", "1s", "--uri", slow.URL+"/file", "--", "sh", "-c", "cat file; exec sleep 900")...)
+	out, errs, code := runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--max-time", "1s", "--uri", slow.URL+"/file", "--", "sh", "-c", "cat file; exec sleep 900")...)
 	require.Equal(t, "fetched\n", out)
 	require.Contains(t, errs, "killed after --max-time 1s")
 	require.Equal(t, 143, code)

@@ -95,7 +95,7 @@ func TestInit_LeavesRootsMasterToRoot(t *testing.T) {
 	})
 	first.kill()
 
-	_, errs, code := meros(t, "init", "--work-dir", work, "--advertise", address)
+	_, errs, code := runMeros(t, "init", "--work-dir", work, "--advertise", address)
 	require.Zero(t, code, errs)
 
 	requireStart(t, startNode(t, dir, "secured", args...), "https://"+address)

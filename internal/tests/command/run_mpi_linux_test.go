@@ -59,17 +59,17 @@ func TestMPI_AcrossTwoHosts(t *testing.T) {
 				"--work-dir", filepath.Join(dir, name), "--resources", "cpus:2;mem:1G")
 		})
 	}
-	client := func(t *testing.T, command string, args ...string) (p *job) {
+	client := func(t *testing.T, command string, args ...string) (p *backgroundRun) {
 		in(network.Bridge, func() {
 			p = background(t, slices.Concat([]string{command, "--insecure", "--master", master}, args)...)
 		})
 		return p
 	}
-	start := func(t *testing.T, args ...string) *job {
+	start := func(t *testing.T, args ...string) *backgroundRun {
 		return client(t, "run", append([]string{"--mpi", "--count", "4"}, args...)...)
 	}
 	sums := []string{"0 of 4, sum 6", "1 of 4, sum 6", "2 of 4, sum 6", "3 of 4, sum 6"}
-	lines := func(p *job) []string {
+	lines := func(p *backgroundRun) []string {
 		return slices.Sorted(slices.Values(strings.Split(strings.TrimSpace(p.stdout.String()), "\n")))
 	}
 

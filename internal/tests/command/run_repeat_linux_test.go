@@ -28,7 +28,7 @@ func TestRun_StartsOverAfterADrainUnlessItsOutputIsData(t *testing.T) {
 		mode               int // of the file; zero means a pipe
 		status             int
 		want               string
-		*job
+		*backgroundRun
 	}{
 		{name: "pipe", first: "echo started", status: 1, want: "started\n"},
 		{name: "file", first: "echo started", mode: os.O_WRONLY, status: 1, want: "started\n"},
@@ -49,7 +49,7 @@ func TestRun_StartsOverAfterADrainUnlessItsOutputIsData(t *testing.T) {
 	for i := range runs {
 		r := &runs[i]
 		args := append(strings.Fields("--cpus 0.1 --mem 32 "+r.flags), "--", "sh", "-c", r.first+rest)
-		r.job = &job{t: t, cmd: exec.Command(binary, c.args("run", args...)...)}
+		r.backgroundRun = &backgroundRun{t: t, cmd: exec.Command(binary, c.args("run", args...)...)}
 		r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
 		if r.mode != 0 {
 			file, err := os.OpenFile(filepath.Join(dir, r.name), r.mode|os.O_CREATE, 0o600)

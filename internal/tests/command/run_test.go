@@ -26,7 +26,7 @@ func TestRunCopiesOutputByteForByte(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()
 	copied := filepath.Join(openFolder(t), "copy")
-	out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
+	out, errs, code := runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"echo to stderr >&2; head -c 5000000 /dev/urandom | tee "+copied+"; echo at the end >&2")...)
 	require.Zero(t, code, errs)
 	want, err := os.ReadFile(copied)
@@ -35,13 +35,13 @@ func TestRunCopiesOutputByteForByte(t *testing.T) {
 	require.True(t, bytes.Equal(want, []byte(out)), "%d bytes came", len(out))
 	require.Equal(t, "to stderr\nat the end\n", errs)
 
-	out, errs, code = meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "-e", "A=1 2", "--env", "B=x=y", "--on", "hostname=slave-1", "--on", "rack=slave-1",
+	out, errs, code = runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "-e", "A=1 2", "--env", "B=x=y", "--on", "hostname=slave-1", "--on", "rack=slave-1",
 		"--", "sh", "-c", `printf '%s|%s' "$A" "$B"`)...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "1 2|x=y", out)
 
 	for _, program := range []string{"/no/such/program", "no-such-program"} {
-		out, errs, code = meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", program)...)
+		out, errs, code = runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", program)...)
 		require.Equal(t, 1, code)
 		require.Empty(t, out)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
@@ -89,7 +89,7 @@ func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
 	c := startCluster(t, 1, 0)
 	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
 		"--resources", "cpus(web):1;mem(web):64;cpus:0.5;mem:64")
-	out, errs, code := meros(t, c.args("run", "--role", "web", "--cpus", "1.5", "--mem", "100", "--", "echo", "hi")...)
+	out, errs, code := runMeros(t, c.args("run", "--role", "web", "--cpus", "1.5", "--mem", "100", "--", "echo", "hi")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "hi\n", out)
 
@@ -166,7 +166,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 		tasks := c.tasks()
 		return len(tasks) == 1 && tasks[0].Healthy != nil && *tasks[0].Healthy
 	})
-	table, errs, code := meros(t, c.args("tasks")...)
+	table, errs, code := runMeros(t, c.args("tasks")...)
 	require.Zero(t, code, errs)
 	require.Contains(t, table, "TASK_RUNNING  healthy")
 	require.NoError(t, os.Remove(well))
@@ -247,7 +247,7 @@ func TestRunSaysThatNoMasterAnswers(t *testing.T) {
 func TestTasksAreListedAndFiltered(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
-	var runs []*job
+	var runs []*backgroundRun
 	for _, name := range []string{"first", "second"} {
 		runs = append(runs, background(t, c.args("run", "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...))
 	}
@@ -260,14 +260,14 @@ func TestTasksAreListedAndFiltered(t *testing.T) {
 	require.Equal(t, tasks[:1], of)
 	require.Len(t, list[taskRow](t, c.args("tasks", "--state", "TASK_RUNNING")...), 2)
 	require.Empty(t, list[taskRow](t, c.args("tasks", "--state", "TASK_FINISHED")...))
-	out, errs, code := meros(t, c.args("tasks", "--state", "TASK_FINISHED", "--json")...)
+	out, errs, code := runMeros(t, c.args("tasks", "--state", "TASK_FINISHED", "--json")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "[]\n", out)
-	_, errs, code = meros(t, c.args("tasks", "--state", "walking")...)
+	_, errs, code = runMeros(t, c.args("tasks", "--state", "walking")...)
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "TASK_RUNNING")
 
-	table, errs, code := meros(t, c.args("tasks")...)
+	table, errs, code := runMeros(t, c.args("tasks")...)
 	require.Zero(t, code, errs)
 	lines := strings.Split(strings.TrimSpace(table), "\n")
 	require.Equal(t, []string{"TASK", "NAME", "STATE", "HEALTH", "FRAMEWORK", "SLAVE"}, strings.Fields(lines[0]))
@@ -285,7 +285,7 @@ func TestRunCountStartsAGangThatKnowsItsRanksAndHosts(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 2)
 	gang := func(script string) (string, string, int) {
-		return meros(t, c.args("run", "--count", "3", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...)
+		return runMeros(t, c.args("run", "--count", "3", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...)
 	}
 	// Each line is printed in two parts, and must arrive whole.
 	out, errs, code := gang(`printf '%s of ' $MEROS_RANK; sleep 0.3; echo $MEROS_COUNT on $MEROS_HOSTS`)
@@ -305,7 +305,7 @@ func TestRunMaxTimeKillsTheCommand(t *testing.T) {
 	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
-	_, errs, code := meros(t, c.args("run", "--max-time", "300ms", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
+	_, errs, code := runMeros(t, c.args("run", "--max-time", "300ms", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
 	require.NotZero(t, code)
 	require.Contains(t, errs, "REASON_MAX_COMPLETION_TIME_REACHED")
 }
@@ -315,7 +315,7 @@ func TestRunGPUsIsOfferedASlaveWithGPUs(t *testing.T) {
 	c := startCluster(t, 1, 0)
 	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
 		"--resources", "cpus:1;mem:64;gpus:1")
-	out, errs, code := meros(t, c.args("run", "--gpus", "1", "--mem", "32", "--", "echo", "hi")...)
+	out, errs, code := runMeros(t, c.args("run", "--gpus", "1", "--mem", "32", "--", "echo", "hi")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "hi\n", out)
 }
@@ -355,7 +355,7 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 		"--mpi --image nginx:1 --args": `--mpi "true": needs the program`,
 		"--on a/b=c":                   `--on "a/b=c": Field`,
 	} {
-		_, errs, code := meros(t, slices.Concat([]string{"run", "--master", reservePorts(t, 1)[0]}, strings.Fields(flags), []string{"--", "true"})...)
+		_, errs, code := runMeros(t, slices.Concat([]string{"run", "--master", reservePorts(t, 1)[0]}, strings.Fields(flags), []string{"--", "true"})...)
 		require.Equal(t, 2, code, flags)
 		require.Contains(t, errs, want)
 	}
@@ -368,7 +368,7 @@ func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
 	low := background(t, c.args("run", "--cpus", "2", "--mem", "32", "--", "sh", "-c", "echo started >&2; exec sleep 1000")...)
 	starts := func() int { return strings.Count(low.stderr.String(), "started\n") }
 	testenv.Eventually(t, "it runs", func() bool { return starts() == 1 })
-	out, errs, code := meros(t, c.args("run", "--priority", "1", "--preempt", "--mem", "32", "--", "echo", "urgent")...)
+	out, errs, code := runMeros(t, c.args("run", "--priority", "1", "--preempt", "--mem", "32", "--", "echo", "urgent")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "urgent\n", out)
 	testenv.Eventually(t, "it runs again", func() bool { return starts() == 2 })
@@ -411,7 +411,7 @@ func TestRun_IndependentCopiesAndTheInfeasibleWarning(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()
 	// Four copies of one cpu take turns on two cpus.
-	out, errs, code := meros(t, c.args("run", "--count", "4", "--independent", "--mem", "0.0625G", "--", "sh", "-c",
+	out, errs, code := runMeros(t, c.args("run", "--count", "4", "--independent", "--mem", "0.0625G", "--", "sh", "-c",
 		`[ $MEROS_RANK = 1 ] && exit 7; echo $MEROS_RANK of $MEROS_COUNT`)...)
 	require.Equal(t, 7, code, errs)
 	require.ElementsMatch(t, []string{"0 of 4", "2 of 4", "3 of 4"}, strings.Split(strings.TrimSpace(out), "\n"))

@@ -60,7 +60,7 @@ func TestSendOnce_OnlyHarmlessRequestsAreRepeated(t *testing.T) {
 	} {
 		t.Run(x.command, func(t *testing.T) {
 			address, changes := flakyMaster(t, x.fail)
-			_, errs, code := meros(t, append(strings.Fields(strings.Replace(x.command, "DIR", dir, 1)), "--master", address)...)
+			_, errs, code := runMeros(t, append(strings.Fields(strings.Replace(x.command, "DIR", dir, 1)), "--master", address)...)
 			if x.repeated {
 				require.Zero(t, code, errs)
 				require.EqualValues(t, 2, changes.Load())

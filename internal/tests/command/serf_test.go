@@ -45,7 +45,7 @@ func TestSerfPageRuns(t *testing.T) {
 	for _, tag := range []string{"role=master", "address=" + own[0], "leader=1", "version=", "keys=", "meros-cluster=meros"} {
 		require.Contains(t, listed, tag)
 	}
-	out, errs, code := meros(t, commands[3]...)
+	out, errs, code := runMeros(t, commands[3]...)
 	require.Zero(t, code, errs)
 	require.Regexp(t, `(?m)^web-1 +`+own[2]+` +web +alive`, out)
 	require.Contains(t, out, "master-"+own[0])

@@ -32,7 +32,7 @@ func TestServers_OutliveTheReaderOfTheirLog(t *testing.T) {
 	c := &cluster{t: t, seeds: addresses[0]}
 	c.awaitLeader()
 
-	out, errs, _ := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "grep", "SigIgn", "/proc/self/status")...)
+	out, errs, _ := runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "grep", "SigIgn", "/proc/self/status")...)
 	require.Equal(t, "SigIgn:\t0000000000000000\n", out, errs)
 }
 

@@ -107,7 +107,7 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 		i.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601", job)
 	}
 	testenv.Eventually(t, "the job has run twice", func() bool { return count() >= 2 })
-	_, errs, code := meros(t, c.args("chronos", "--http", reservePorts(t, 1)[0])...)
+	_, errs, code := runMeros(t, c.args("chronos", "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, "with the certificate of a node it would be another one, and lead too: %s", errs)
 	require.Contains(t, errs, `framework "chronos" has another principal than "node": instances that stand by for each other need certificates with the same common name`)
 
@@ -380,7 +380,7 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 	}
 	require.ElementsMatch(t, ids(before), ids(c.tasks()))
 
-	_, errs, code := meros(t, c.args("marathon", "--store", filepath.Join(c.dir, "marathon.db"), "--http", reservePorts(t, 1)[0])...)
+	_, errs, code := runMeros(t, c.args("marathon", "--store", filepath.Join(c.dir, "marathon.db"), "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, errs)
 	require.Contains(t, errs, "marathon.db", "a second one says what is in its way")
 
@@ -478,7 +478,7 @@ func TestAFrameworksFlagsAreChecked(t *testing.T) {
 			`--tls-cert "": must be set`:         {"--tls-ca", "/dev/null"},
 			`--advertise "x": must be HOST:PORT`: {"--advertise", "x"},
 		} {
-			_, errs, code := meros(t, append([]string{name}, args...)...)
+			_, errs, code := runMeros(t, append([]string{name}, args...)...)
 			require.Equal(t, 2, code, "%s %v: %s", name, args, errs)
 			require.Contains(t, errs, want, name)
 		}
@@ -493,13 +493,13 @@ func TestAFrameworksFlagsAreChecked(t *testing.T) {
 		`--http-notification-url: must be http://`:                     {"--http-notification-url", "https:///x"},
 		`--http-notification-credentials "/x": needs --http-notificat`: {"--http-notification-credentials", "/x"},
 	} {
-		_, errs, code := meros(t, append([]string{"chronos"}, args...)...)
+		_, errs, code := runMeros(t, append([]string{"chronos"}, args...)...)
 		require.Equal(t, 2, code, "%v: %s", args, errs)
 		require.Contains(t, errs, want)
 	}
-	_, errs, code := meros(t, "marathon", "--local-port-min", "9", "--local-port-max", "8")
+	_, errs, code := runMeros(t, "marathon", "--local-port-min", "9", "--local-port-max", "8")
 	require.Equal(t, 2, code, errs)
-	_, errs, code = meros(t, "marathon", "--secrets", "/nowhere")
+	_, errs, code = runMeros(t, "marathon", "--secrets", "/nowhere")
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, `--secrets "/nowhere": `)
 }

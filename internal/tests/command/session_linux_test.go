@@ -18,7 +18,7 @@ import (
 )
 
 // task runs a command in the background and returns it with the task's id, once it has printed a line.
-func (c *cluster) task(line string, flags ...string) (*job, string) {
+func (c *cluster) task(line string, flags ...string) (*backgroundRun, string) {
 	c.t.Helper()
 	args := append(c.args("run", "--cpus", "0.1", "--mem", "64"), flags...)
 	known := map[string]bool{}
@@ -53,7 +53,7 @@ type screen struct {
 	master *os.File
 	shown  harness.Buffer
 	closed chan struct{}
-	job    *job
+	job    *backgroundRun
 }
 
 // onScreen starts the program on a terminal of 30 rows and 90 columns.
@@ -69,7 +69,7 @@ func onScreen(t *testing.T, args ...string) *screen {
 	require.NoError(t, err)
 	defer slave.Close()
 	s := &screen{t: t, master: os.NewFile(uintptr(fd), "screen"), closed: make(chan struct{})}
-	s.job = &job{t: t, cmd: exec.Command(binary, args...)}
+	s.job = &backgroundRun{t: t, cmd: exec.Command(binary, args...)}
 	s.job.cmd.Stdin, s.job.cmd.Stdout, s.job.cmd.Stderr = slave, slave, slave
 	s.job.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	s.job.process = harness.Background(t, s.job.cmd)

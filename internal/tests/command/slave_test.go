@@ -59,7 +59,7 @@ func TestSlaveRestartsWithOtherFlags(t *testing.T) {
 	t.Parallel()
 	c := startOneMaster(t)
 	refused := func(want string, flags ...string) {
-		_, errs, code := meros(t, c.slaveArgs(flags...)...)
+		_, errs, code := runMeros(t, c.slaveArgs(flags...)...)
 		require.Equal(t, 1, code, errs)
 		require.Contains(t, errs, want)
 	}
@@ -100,7 +100,7 @@ func TestSlaveSpecialFlagValues(t *testing.T) {
 		"--allow-task-calls", "all", "--resources", "", "--attributes", "", "--hostname", "", "--advertise", "", "--isolation", "")
 	require.Equal(t, float64(runtime.NumCPU()), c.offered()[0].Resources["cpus"])
 	for _, line := range []string{"sleep 11; echo done", "echo done"} {
-		out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", line)...)
+		out, errs, code := runMeros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", line)...)
 		require.Zero(t, code, errs)
 		require.Equal(t, "done\n", out)
 	}
@@ -125,7 +125,7 @@ func TestDevGivesEachTaskItsOwnTmp(t *testing.T) {
 		case <-time.After(testenv.Timeout):
 		}
 	})
-	out, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
+	out, errs, code := runMeros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"touch /tmp/a /var/tmp/b; echo /tmp/* /var/tmp/* /var/cache/$(grep -o 'meros-dev-[0-9]*' /proc/self/mountinfo | head -n 1)")
 	require.Zero(t, code, errs)
 	seen := strings.Fields(out)

@@ -31,7 +31,7 @@ func (c *cluster) save(path string) election.Saved {
 	var out, errs string
 	testenv.Eventually(c.t, "the cluster is saved", func() bool {
 		var code int
-		out, errs, code = meros(c.t, append([]string{"snapshot", "save", path, "--master", c.seeds}, c.tls...)...)
+		out, errs, code = runMeros(c.t, append([]string{"snapshot", "save", path, "--master", c.seeds}, c.tls...)...)
 		return code == 0
 	})
 	require.Contains(c.t, out, "saved: cluster meros-", errs)
@@ -60,7 +60,7 @@ func (c *cluster) steady() (release func()) {
 func (c *cluster) resume() {
 	c.t.Helper()
 	testenv.Eventually(c.t, "the cluster is resumed", func() bool {
-		out, _, _ := meros(c.t, c.args("resume", "--yes")...)
+		out, _, _ := runMeros(c.t, c.args("resume", "--yes")...)
 		return strings.Contains(out, "is resumed")
 	})
 }
@@ -94,7 +94,7 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 	restored := filepath.Join(c.dir, "master-0")
 	require.NoError(t, os.Mkdir(restored, 0o700))
 	check := ownedByAnother(t, restored)
-	out, errs, code := meros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", addresses[0])
+	out, errs, code := runMeros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", addresses[0])
 	require.Zero(t, code, errs)
 	check()
 	require.Contains(t, out, about.ClusterID)
@@ -140,7 +140,7 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	c.masters[c.seeds].kill()
 
 	restored := filepath.Join(c.dir, "restored")
-	_, errs, code := meros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
+	_, errs, code := runMeros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
 	require.Zero(t, code, errs)
 	startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
 	testenv.Eventually(t, "both slaves are back", func() bool { return len(c.slaveIDs()) == 2 })
@@ -150,11 +150,11 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	testenv.Eventually(t, "a new slave has an id of its own", func() bool { return len(c.slaveIDs()) == 3 })
 
 	status := func() string {
-		out, _, _ := meros(t, c.args("status")...)
+		out, _, _ := runMeros(t, c.args("status")...)
 		return out
 	}
 	require.Equal(t, 2, strings.Count(status(), "its framework is not in the backup"), "the hold ends no task")
-	_, errs, code = meros(t, c.args("resume", "--yes")...)
+	_, errs, code = runMeros(t, c.args("resume", "--yes")...)
 	require.Zero(t, code, errs)
 	testenv.Eventually(t, "the resume ends both tasks", func() bool { return strings.Contains(status(), " 0 of 6 used") })
 }
@@ -218,7 +218,7 @@ func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
 		{[]string{"save", filepath.Join(c.dir, "new"), "--master", "half:"}, 2, []string{"--master", "HOST:PORT"}},
 		{[]string{"keep"}, 2, []string{`"keep"`, "allowed: restore, save"}},
 	} {
-		out, errs, code := meros(t, append([]string{"snapshot"}, test.args...)...)
+		out, errs, code := runMeros(t, append([]string{"snapshot"}, test.args...)...)
 		require.Equal(t, test.code, code, "%v: %s", test.args, errs)
 		require.Empty(t, out)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)

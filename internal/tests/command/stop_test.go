@@ -90,7 +90,7 @@ func TestDevCleansUpWhenNobodyReadsWhatItSays(t *testing.T) {
 		}
 	}
 	require.NoError(t, read.Close())
-	_, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "kill -PIPE $$; sleep 1")
+	_, errs, code := runMeros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "kill -PIPE $$; sleep 1")
 	require.Equal(t, 128+int(syscall.SIGPIPE), code, errs)
 	require.NoError(t, dev.Process.Signal(os.Interrupt))
 	require.NoError(t, dev.Wait())

@@ -62,7 +62,7 @@ func TestStoredEphemeralSlaves(t *testing.T) {
 	c.awaitRunning("job.2")
 	require.Contains(t, c.slaveIDs(), "s-1")
 	testenv.Eventually(t, "only the ephemeral slave is pruned", func() bool {
-		out, _, _ := meros(t, c.args("status")...)
+		out, _, _ := runMeros(t, c.args("status")...)
 		return strings.Contains(out, "(kept-host) is unreachable") && !strings.Contains(out, "spot-host")
 	})
 	c.output("", "batch", "cancel", "job")

@@ -26,6 +26,6 @@ func TestSubmit_OutlastsALongElection(t *testing.T) {
 		fmt.Fprint(w, `{"ids": ["late"]}`)
 	}))
 	defer master.Close()
-	out, errs, _ := meros(t, "submit", "--master", master.Listener.Addr().String(), "--id", "late", "--", "true")
+	out, errs, _ := runMeros(t, "submit", "--master", master.Listener.Addr().String(), "--id", "late", "--", "true")
 	require.Equal(t, "late\n", out, errs)
 }

@@ -8,7 +8,7 @@ import (
 
 func TestComplete_SilentWithoutACluster(t *testing.T) {
 	t.Parallel()
-	out, errs, code := meros(t, "__complete", "logs", "--master", reservePorts(t, 1)[0], "")
+	out, errs, code := runMeros(t, "__complete", "logs", "--master", reservePorts(t, 1)[0], "")
 	require.Zero(t, code)
 	require.Equal(t, ":4\n", out)
 	require.NotContains(t, errs, "meros:")

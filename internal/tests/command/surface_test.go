@@ -46,7 +46,7 @@ func TestSurfaceOnlyGrows(t *testing.T) {
 		_, job := jobs.call(http.MethodGet, "/v1/scheduler/job/b", "")
 		return c.running("a") == 1 && strings.Contains(job, `"successCount":1`)
 	})
-	_, errs, code := meros(t, c.args("quota", "web", "--guarantee", "cpus:0.1", "--limit", "cpus:1")...)
+	_, errs, code := runMeros(t, c.args("quota", "web", "--guarantee", "cpus:0.1", "--limit", "cpus:1")...)
 	require.Zero(t, code, errs)
 
 	flags := allFlags()

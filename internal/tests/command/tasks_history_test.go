@@ -17,21 +17,21 @@ func TestTasksHistory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	for name, script := range map[string]string{"good": "true", "bad": "echo oops >&2; exit 3"} {
-		meros(t, c.args("run", "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...)
+		runMeros(t, c.args("run", "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...)
 	}
 	c.slaves[0].kill()
 	leader := c.masters[c.seeds]
 	leader.kill()
 	leader.start()
 	testenv.Eventually(t, "the slave is named as missing", func() bool {
-		_, errs, code := meros(t, c.args("tasks", "--since", "24h")...)
+		_, errs, code := runMeros(t, c.args("tasks", "--since", "24h")...)
 		return code == 1 && strings.Contains(errs, "part of the history is missing: slave s-1 (slave-1)")
 	})
 	c.slaves[0].start()
 	await := func(want string, args ...string) (out string) {
 		testenv.Eventually(t, strings.Join(args, " "), func() bool {
 			var errs string
-			out, errs, _ = meros(t, c.args(args[0], args[1:]...)...)
+			out, errs, _ = runMeros(t, c.args(args[0], args[1:]...)...)
 			return strings.Contains(out+errs, want) && !strings.Contains(errs, "is missing")
 		})
 		return out

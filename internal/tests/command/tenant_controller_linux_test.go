@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/base/frameworknames"
@@ -32,7 +32,7 @@ func TestTenant_OwnControllerBlocksOnlyItsRemoval(t *testing.T) {
 		c.admin.decode(&token, "token", "create", principal, "--join", "--group", group)
 		credentials, err := pki.Open(t.Context(), pki.Config{Dir: t.TempDir(), Token: token.Token})
 		require.NoError(t, err)
-		n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{master},
+		n, err := meros.New(meros.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{master},
 			Listen: reservePorts(t, 1)[0], Credentials: credentials})
 		require.NoError(t, err)
 		require.NoError(t, n.Register(kind, func(ctx context.Context, env service.Env) error {
@@ -76,7 +76,7 @@ func TestTenant_GetsADeletedObjectsDataBack(t *testing.T) {
 	address := reservePorts(t, 1)[0]
 	credentials, err := pki.Open(t.Context(), pki.Config{Dir: t.TempDir(), Token: token.Token, Hosts: []string{"127.0.0.1"}})
 	require.NoError(t, err)
-	serveStores(t, embedded.Config{Masters: []string{master}, Listen: address, Credentials: credentials})
+	serveStores(t, meros.Config{Masters: []string{master}, Listen: address, Credentials: credentials})
 	await := func(u cliUser, want string, args ...string) {
 		testenv.Eventually(t, want, func() bool {
 			out, _ := u.try(args...)

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -114,7 +114,7 @@ func (l *tenantLife) jobCommands() {
 	t, a := l.t, l.a
 	assert.Contains(t, a.notices("jobs"), "meros batch")
 	a.must("apply", writeTempFile(t, `{"name": "team-a-night", "command": "true", "schedule": "R/2100-01-01T00:00:00Z/P1D", "mem": 32, "disk": 1}`))
-	var j jobapi.Job
+	var j job.Job
 	out := a.must("submit", "--json", "--id", "held", "--hold", "--cpus", "0.1", "--store-logs", writeTempFile(t, "#!/bin/sh\necho done >&2\n"))
 	require.NoError(t, json.Unmarshal([]byte(out), &j))
 	assert.Equal(t, "team-a-held", j.ID)

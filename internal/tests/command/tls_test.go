@@ -98,10 +98,10 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 		}
 		strangers[startNode(t, c.dir, name, slices.Concat([]string{s.command, "--master", c.seeds}, own, s.flags)...)] = s.want
 	}
-	out, errs, code := meros(t, c.args("run", "--name", "secret", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo hi; exit 3")...)
+	out, errs, code := runMeros(t, c.args("run", "--name", "secret", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo hi; exit 3")...)
 	require.Equal(t, 3, code, errs)
 	require.Equal(t, "hi\n", out)
-	out, errs, code = meros(t, c.args("tasks")...)
+	out, errs, code = runMeros(t, c.args("tasks")...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "TASK")
 	require.Len(t, c.members(), 4)
@@ -144,7 +144,7 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 	} {
 		for _, command := range [][]string{{"members"}, {"tasks"}, {"run", "--", "true"}} {
 			args := append([]string{command[0], "--master", c.seeds}, test.flags...)
-			out, errs, code := meros(t, append(args, command[1:]...)...)
+			out, errs, code := runMeros(t, append(args, command[1:]...)...)
 			require.Equal(t, test.code, code, "%s: %v: %s", test.why, command, errs)
 			require.Empty(t, out)
 			require.Equal(t, 1, strings.Count(errs, "\n"), "%s: %v: %s", test.why, command, errs)
@@ -159,7 +159,7 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 
 	plain := startCluster(t, 1, 0)
 	plain.awaitLeader()
-	_, errs, code = meros(t, append([]string{"members", "--master", plain.seeds}, c.tls...)...)
+	_, errs, code = runMeros(t, append([]string{"members", "--master", plain.seeds}, c.tls...)...)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "speaks plain text")
 }
@@ -180,25 +180,25 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 		{"tasks", "--master", address},
 		{"run", "--master", address, "--", "true"},
 	} {
-		_, errs, code := meros(t, args...)
+		_, errs, code := runMeros(t, args...)
 		require.Equal(t, 2, code, "%v: %s", args, errs)
 		require.Contains(t, errs, "plain text is allowed on loopback only", "%v", args)
 		require.Equal(t, 1, strings.Count(errs, "\n"), "%v: %s", args, errs)
 	}
-	_, errs, code := meros(t, "dev", "--listen", "0.0.0.0:5050")
+	_, errs, code := runMeros(t, "dev", "--listen", "0.0.0.0:5050")
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "must be a loopback address")
 	require.NotRegexp(t, `--insecure[^-]`, errs, "it has no such flag")
-	_, errs, code = meros(t, "master", "--insecure", "--listen", "0.0.0.0:5050", "--masters", local, "--work-dir", filepath.Join(dir, "m"))
+	_, errs, code = runMeros(t, "master", "--insecure", "--listen", "0.0.0.0:5050", "--masters", local, "--work-dir", filepath.Join(dir, "m"))
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "--advertise", "0.0.0.0:5050 is nobody's own address")
 	for _, command := range []string{"chronos", "marathon"} {
-		_, errs, code = meros(t, command, "--insecure", "--http", "0.0.0.0:8080")
+		_, errs, code = runMeros(t, command, "--insecure", "--http", "0.0.0.0:8080")
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, "--advertise", "the others would look for this instance on their own machines")
 	}
 	for _, listen := range [][]string{nil, {"--listen", "localhost:5051"}} {
-		_, errs, code := meros(t, append([]string{"slave", "--insecure", "--tunnels=false", "--master", address, "--work-dir", filepath.Join(dir, "s")}, listen...)...)
+		_, errs, code := runMeros(t, append([]string{"slave", "--insecure", "--tunnels=false", "--master", address, "--work-dir", filepath.Join(dir, "s")}, listen...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, "--listen")
 		require.Contains(t, errs, "set --advertise", "others would be told that the slave is at a loopback address")
@@ -229,7 +229,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	file := filepath.Join(c.dir, "saved")
 	thief := ours.flags(ours.ca(), "slave.east@stolen")
 	command := func(tls []string, command ...string) (string, int) {
-		_, errs, code := meros(t, slices.Concat(command[:1], []string{"--master", c.seeds}, tls, command[1:])...)
+		_, errs, code := runMeros(t, slices.Concat(command[:1], []string{"--master", c.seeds}, tls, command[1:])...)
 		return errs, code
 	}
 	files := func(tls []string) int {
@@ -252,7 +252,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	}
 	errs, code = command(c.tls, "weight", "web", "2")
 	require.Zero(t, code, errs)
-	_, errs, code = meros(t, slices.Concat([]string{"snapshot", "save", file, "--master", c.seeds}, thief)...)
+	_, errs, code = runMeros(t, slices.Concat([]string{"snapshot", "save", file, "--master", c.seeds}, thief)...)
 	require.Equal(t, 1, code, errs)
 	require.Contains(t, errs, "is not allowed snapshot.save")
 	require.NoFileExists(t, file)

@@ -39,11 +39,11 @@ func TestTop_ThrottledApp(t *testing.T) {
 	require.Len(t, commands, len(patterns))
 	for i, line := range commands {
 		await(patterns[i], func() string {
-			out, errs, _ := meros(t, c.args("top", strings.Fields(line)[2:]...)...)
+			out, errs, _ := runMeros(t, c.args("top", strings.Fields(line)[2:]...)...)
 			return errs + out
 		})
 	}
-	_, errs, code := meros(t, c.args("top", "/shop/nothing")...)
+	_, errs, code := runMeros(t, c.args("top", "/shop/nothing")...)
 	require.NotZero(t, code)
 	require.Contains(t, errs, `no running task or app matches "/shop/nothing"`)
 
@@ -61,7 +61,7 @@ func TestTop_ThrottledApp(t *testing.T) {
 	}
 	apps.gets(t, 200, http.MethodDelete, "/v2/apps/shop/api?force=true", "")
 	await(`^TASK.*\n$`, func() string {
-		out, _, _ := meros(t, c.args("top")...)
+		out, _, _ := runMeros(t, c.args("top")...)
 		return out
 	})
 }

@@ -16,7 +16,7 @@ func TestUsage_CommandsOfThePage(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()
 	for _, role := range []string{"research/vision", "=1+1"} {
-		_, errs, code := meros(t, c.args("run", "--role", role, "--cpus", "0.5", "--mem", "32", "--", "true")...)
+		_, errs, code := runMeros(t, c.args("run", "--role", role, "--cpus", "0.5", "--mem", "32", "--", "true")...)
 		require.Zero(t, code, errs)
 	}
 	var totals []client.RoleUsage
@@ -45,7 +45,7 @@ func TestUsage_RefusesBadFlags(t *testing.T) {
 		`--since "2026-02-01": must not be after the last day,`: {"--since", "2026-02-01", "--until", "2026-01-31"},
 		`--csv and --json: only one is allowed`:                 {"--csv", "--json"},
 	} {
-		_, errs, code := meros(t, append([]string{"usage", "--master", reservePorts(t, 1)[0]}, args...)...)
+		_, errs, code := runMeros(t, append([]string{"usage", "--master", reservePorts(t, 1)[0]}, args...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}

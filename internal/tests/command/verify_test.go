@@ -32,7 +32,7 @@ func TestRefillEmptyMaster(t *testing.T) {
 	victim := c.masters[address]
 	dir := filepath.Join(c.dir, victim.name)
 	testenv.Eventually(t, "the master has the quota", func() bool {
-		meros(t, c.args("quota", "precious", "--limit", "cpus:7")...)
+		runMeros(t, c.args("quota", "precious", "--limit", "cpus:7")...)
 		content, _ := os.ReadFile(filepath.Join(dir, "raft.journal"))
 		return bytes.Contains(content, []byte("precious"))
 	})
@@ -41,8 +41,8 @@ func TestRefillEmptyMaster(t *testing.T) {
 
 	victim.start()
 	testenv.Eventually(t, "it leads with the state", func() bool {
-		meros(t, c.args("members", "--transfer", address)...)
-		out, _, _ := meros(t, c.args("quota", "precious")...)
+		runMeros(t, c.args("members", "--transfer", address)...)
+		out, _, _ := runMeros(t, c.args("quota", "precious")...)
 		return c.leader() == address && strings.Contains(out, "7")
 	})
 }
@@ -59,31 +59,31 @@ func TestRefillDamagedMaster(t *testing.T) {
 	// A master that starts late gets its first entries with the configuration, which skips the journal.
 	testenv.Eventually(t, "the master has journaled a change of the quota", func() bool {
 		for _, limit := range []string{"cpus:6", "cpus:7"} {
-			if _, _, code := meros(t, c.args("quota", "precious", "--limit", limit)...); code != 0 {
+			if _, _, code := runMeros(t, c.args("quota", "precious", "--limit", limit)...); code != 0 {
 				return false
 			}
 		}
 		content, _ := os.ReadFile(journal)
 		return bytes.Contains(content, []byte("precious"))
 	})
-	_, errs, code := meros(t, "verify", "--work-dir", dir)
+	_, errs, code := runMeros(t, "verify", "--work-dir", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "Stop the master first")
 	victim.kill()
-	out, errs, code := meros(t, "verify", "--work-dir", dir)
+	out, errs, code := runMeros(t, "verify", "--work-dir", dir)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "ok: "+dir+": master m-")
 
 	require.NoError(t, os.Truncate(journal, 1<<19))
 	for _, args := range [][]string{{"verify", "--work-dir", dir}, victim.args} {
-		_, errs, code = meros(t, args...)
+		_, errs, code = runMeros(t, args...)
 		require.Equal(t, 1, code)
 		require.Contains(t, errs, journal+" is damaged")
 		require.Contains(t, errs, "--refill-from ")
 	}
 	require.Contains(t, errs, "--refill-from "+peers+".")
 
-	_, errs, code = meros(t, append(victim.args, "--refill-from", reservePorts(t, 1)[0])...)
+	_, errs, code = runMeros(t, append(victim.args, "--refill-from", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "the refill failed, and can be repeated")
 	require.FileExists(t, journal)
@@ -105,7 +105,7 @@ func TestRefillDamagedMaster(t *testing.T) {
 	victim.start() // the flag leaves an intact directory alone
 	c.change("--transfer", addresses[0])
 	testenv.Eventually(t, "it leads with the state", func() bool {
-		out, _, _ := meros(t, c.args("quota", "precious")...)
+		out, _, _ := runMeros(t, c.args("quota", "precious")...)
 		return c.leader() == addresses[0] && strings.Contains(out, "7")
 	})
 	require.Equal(t, id, c.voters()[addresses[0]].ID)
@@ -118,10 +118,10 @@ func TestVerifyOtherKinds(t *testing.T) {
 	data := filepath.Join(dir, "data")
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--work-dir", data)
 	testenv.Eventually(t, "a command runs", func() bool {
-		_, _, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "true")
+		_, _, code := runMeros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "true")
 		return code == 0
 	})
-	_, errs, code := meros(t, "quota", "precious", "--master", addresses[0], "--limit", "cpus:7")
+	_, errs, code := runMeros(t, "quota", "precious", "--master", addresses[0], "--limit", "cpus:7")
 	require.Zero(t, code, errs)
 	dev.kill()
 	file := filepath.Join(dir, "state.db")

@@ -16,7 +16,7 @@ import (
 // said returns all output of a command that succeeds.
 func (c *cluster) said(args ...string) string {
 	c.t.Helper()
-	out, errs, code := meros(c.t, append(args, "--master", c.seeds)...)
+	out, errs, code := runMeros(c.t, append(args, "--master", c.seeds)...)
 	require.Zero(c.t, code, out+errs)
 	return out + errs
 }
@@ -25,7 +25,7 @@ func (c *cluster) said(args ...string) string {
 func (c *cluster) awaitOutput(want string, args ...string) {
 	c.t.Helper()
 	testenv.Eventually(c.t, want, func() bool {
-		out, _, _ := meros(c.t, append(args, "--master", c.seeds)...)
+		out, _, _ := runMeros(c.t, append(args, "--master", c.seeds)...)
 		return strings.Contains(out, want)
 	})
 }
@@ -83,7 +83,7 @@ func TestVolumes_KeepAttributesAndHoles(t *testing.T) {
 	c.said("volumes", "save", "/db", saved, "--live")
 	require.NoError(t, exec.CommandContext(t.Context(), "gzip", "-k", saved).Run())
 	require.NoError(t, os.Truncate(saved, 4096))
-	_, errs, code := meros(t, "volumes", "restore", "/db", saved, "--master", c.seeds)
+	_, errs, code := runMeros(t, "volumes", "restore", "/db", saved, "--master", c.seeds)
 	require.Equal(t, 1, code)
 	require.Regexp(t, "nothing was changed: .*cut off", errs)
 	require.NotContains(t, errs, "stopping")
@@ -104,7 +104,7 @@ func TestSnapshot_RestoresTheBatchQueuePaused(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	runs := filepath.Join(openFolder(t), "runs")
 	submit := func(name string, flags ...string) {
-		_, errs, code := meros(t, c.args("submit", append(flags, "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo "+name+" >>"+runs)...)...)
+		_, errs, code := runMeros(t, c.args("submit", append(flags, "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo "+name+" >>"+runs)...)...)
 		require.Zero(t, code, errs)
 	}
 	c.awaitOutput("s-1", "slaves")
@@ -115,7 +115,7 @@ func TestSnapshot_RestoresTheBatchQueuePaused(t *testing.T) {
 	c.said("reactivate", "s-1")
 	c.said("batch", "wait", "done")
 
-	_, errs, code := meros(t, "snapshot", "restore", file, "--pause-batch", "--work-dir", restored, "--advertise", c.seeds)
+	_, errs, code := runMeros(t, "snapshot", "restore", file, "--pause-batch", "--work-dir", restored, "--advertise", c.seeds)
 	require.Zero(t, code, errs)
 	restart := func(name string) {
 		c.masters[c.seeds].kill()

@@ -61,7 +61,7 @@ func TestVolumes_RestoreFollowsMoves(t *testing.T) {
 	c.said("volumes", "move", "/db", others[1])
 	awaitStarts("x", "xxx")
 
-	_, errs, code := meros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
+	_, errs, code := runMeros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
 	require.Zero(t, code, errs)
 	c.masters[c.seeds].kill()
 	c.masters[c.seeds] = startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)

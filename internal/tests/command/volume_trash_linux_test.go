@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -200,7 +200,7 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 }
 
 // serveStores runs a controller whose objects are databases.
-func serveStores(t *testing.T, cfg embedded.Config) {
+func serveStores(t *testing.T, cfg meros.Config) {
 	type spec struct {
 		Slave offer.SlaveID `json:"slave"`
 	}
@@ -213,7 +213,7 @@ func serveStores(t *testing.T, cfg embedded.Config) {
 
 	cfg.Dir = t.TempDir()
 	cfg.NoMaster, cfg.NoSlave = true, true
-	n, err := embedded.New(cfg)
+	n, err := meros.New(cfg)
 	require.NoError(t, err)
 	require.NoError(t, n.Register("store", stores.Serve))
 	ended := make(chan error, 1)
@@ -226,7 +226,7 @@ func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
 	testenv.Integration(t)
 	host := startCluster(t, 1, 2)
 	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
-	serveStores(t, embedded.Config{Masters: []string{c.seeds}})
+	serveStores(t, meros.Config{Masters: []string{c.seeds}})
 	c.awaitOutput("NAME", "get", "store")
 	applyOn := func(slave string) (output string) {
 		c.write("db.yaml", "kind: store\nname: db\nspec: {slave: "+slave+"}")
@@ -273,7 +273,7 @@ func TestTrash_RecoverDoesNotFallBackToAnOutdatedEntry(t *testing.T) {
 	testenv.Integration(t)
 	host := startCluster(t, 1, 2)
 	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
-	serveStores(t, embedded.Config{Masters: []string{c.seeds}})
+	serveStores(t, meros.Config{Masters: []string{c.seeds}})
 	c.awaitOutput("NAME", "get", "store")
 	c.write("first.yaml", "kind: store\nname: db\nspec: {slave: s-1}")
 	c.write("second.yaml", "kind: store\nname: db\nspec: {slave: s-2}")

@@ -28,7 +28,7 @@ func TestVolumes_OrphansAreAdoptedOrDeleted(t *testing.T) {
 	await := func(pattern string, args ...string) (match string) {
 		t.Helper()
 		testenv.Eventually(t, args[0]+" succeeds with "+pattern, func() bool {
-			out, errs, code := meros(t, append(args, master...)...)
+			out, errs, code := runMeros(t, append(args, master...)...)
 			match = regexp.MustCompile(pattern).FindString(out + errs)
 			return code == 0 && match != ""
 		})
@@ -65,7 +65,7 @@ func TestVolumes_OrphansAreAdoptedOrDeleted(t *testing.T) {
 	apply("dropped")
 	kept := await(`kept\.\S+\.0`, "status")
 	dropped := await(`dropped\.\S+\.0`, "status")
-	_, _, code := meros(t, append([]string{"status", "--check"}, master...)...)
+	_, _, code := runMeros(t, append([]string{"status", "--check"}, master...)...)
 	require.NotZero(t, code)
 
 	await("has adopted", "volumes", "adopt", kept)

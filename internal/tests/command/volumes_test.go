@@ -28,11 +28,11 @@ func TestRun_RefusesBadVolumesAndNetworks(t *testing.T) {
 		`--network "wide": must be host, none or bridge`:                                   {"--network", "wide"},
 		`--hostname "web_1": must be labels of 1 to 63`:                                    {"--hostname", "web_1"},
 	} {
-		_, errs, code := meros(t, append(append([]string{"run", "--master", "127.0.0.1:1"}, args...), "--", "true")...)
+		_, errs, code := runMeros(t, append(append([]string{"run", "--master", "127.0.0.1:1"}, args...), "--", "true")...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}
-	_, errs, code := meros(t, "dev", "--host-volumes", dir+"/none")
+	_, errs, code := runMeros(t, "dev", "--host-volumes", dir+"/none")
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, `none": must be a directory that exists`)
 }
@@ -49,7 +49,7 @@ func TestACommandSeesItsVolumesAndNoNetwork(t *testing.T) {
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64",
 		"--host-volumes", shown, "--work-dir", dir+"/work")
 	run := func(args ...string) (string, string, int) {
-		return meros(t, append([]string{"run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32"}, args...)...)
+		return runMeros(t, append([]string{"run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32"}, args...)...)
 	}
 	out, errs, code := run("--volume", "host:"+shown+"=in,ro", "--volume", "secret:"+key+"=key", "--network", "none", "--hostname", "web-1", "--",
 		"sh", "-c", "cat in/file key; ls /sys/class/net; hostname; exit 3")

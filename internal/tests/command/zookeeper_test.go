@@ -42,13 +42,13 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 	startNode(t, dir, "slave", "slave", "--master", public, "--listen", addresses[2], "--work-dir", filepath.Join(dir, "s"))
 	hello := func(text string) {
 		t.Helper()
-		out, errs, code := meros(t, "run", "--master", public, "--cpus", "0.1", "--mem", "32", "--", "echo", text)
+		out, errs, code := runMeros(t, "run", "--master", public, "--cpus", "0.1", "--mem", "32", "--", "echo", text)
 		require.Zero(t, code, errs)
 		require.Equal(t, text+"\n", out)
 	}
 	submit := func(flags ...string) {
 		t.Helper()
-		_, errs, code := meros(t, slices.Concat([]string{"submit", "--master", public, "--cpus", "0.1", "--mem", "32", "--wait"}, flags, []string{"--", "true"})...)
+		_, errs, code := runMeros(t, slices.Concat([]string{"submit", "--master", public, "--cpus", "0.1", "--mem", "32", "--wait"}, flags, []string{"--", "true"})...)
 		require.Zero(t, code, errs)
 	}
 	hello("before")
@@ -72,11 +72,11 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 		masters := slices.DeleteFunc(slavesToo, func(m server.MemberRow) bool { return m.Role != "master" })
 		return len(masters) == 2 && masters[0].Leader != masters[1].Leader
 	})
-	_, errs, code := meros(t, "members", "--master", public, "--remove", "m-1")
+	_, errs, code := runMeros(t, "members", "--master", public, "--remove", "m-1")
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "membership is automatic")
 
-	_, errs, code = meros(t, "master", "--listen", reservePorts(t, 1)[0], "--zk", "zk://meros:guess@"+zk+"/test", "--work-dir", filepath.Join(dir, "x"))
+	_, errs, code = runMeros(t, "master", "--listen", reservePorts(t, 1)[0], "--zk", "zk://meros:guess@"+zk+"/test", "--work-dir", filepath.Join(dir, "x"))
 	require.Equal(t, 1, code)
 	require.Equal(t, 1, strings.Count("\n"+errs, "\nmeros: "), errs)
 	require.Contains(t, errs, `not allowed with these credentials: /test/meros`)
@@ -122,13 +122,13 @@ func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
 		"--master: zookeeper: address":                                                    {"slave", "--work-dir", dir, "--master", "zk://u:secret@h1,h2"},
 		"must have a port from 1 to 65535":                                                {"tasks", "--master", "zk://u:secret@h1:x,h2/p"},
 	} {
-		_, errs, code := meros(t, args...)
+		_, errs, code := runMeros(t, args...)
 		require.Equal(t, 2, code, "%v: %s", args, errs)
 		require.Contains(t, errs, says)
 		require.NotContains(t, errs, "secret")
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 	}
-	_, errs, code := meros(t, "tasks", "--master", "zk://127.0.0.1:1/p")
+	_, errs, code := runMeros(t, "tasks", "--master", "zk://127.0.0.1:1/p")
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "no leader is available: the election service does not answer: server 127.0.0.1:1: dial tcp 127.0.0.1:1: connect: connection refused")
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
@@ -173,7 +173,7 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 		`as user "meros"`:     {"--zk", "zk://meros:guess@" + zk.Address + "/test"},
 		"without credentials": {"--zk", "zk://" + zk.Address + "/test"},
 	} {
-		_, errs, code := meros(t, master("refused", addresses[1], args...)...)
+		_, errs, code := runMeros(t, master("refused", addresses[1], args...)...)
 		require.Equal(t, 1, code, errs)
 		var last string
 		for line := range strings.Lines(errs) {
@@ -203,7 +203,7 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 		require.NotContains(t, n.said(), "secret")
 		require.NoError(t, os.Remove(n.log))
 	}
-	_, errs, code := meros(t, append([]string{"tasks", "--master", "zk://" + zk.SecureAddress + "/test"}, secure(theirs, "y")...)...)
+	_, errs, code := runMeros(t, append([]string{"tasks", "--master", "zk://" + zk.SecureAddress + "/test"}, secure(theirs, "y")...)...)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "the election service does not answer: server "+zk.SecureAddress+": tls: failed to verify certificate")
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)

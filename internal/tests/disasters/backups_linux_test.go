@@ -11,8 +11,8 @@ import (
 	"slices"
 )
 
-// A backup was made by meros backup create, or by meros snapshot save.
-type backup struct {
+// A madeBackup was made by meros backup create, or by meros snapshot save.
+type madeBackup struct {
 	id       string // in the place
 	snapshot string // the file, if it has no ID
 	jobs     []string
@@ -21,7 +21,7 @@ type backup struct {
 
 // backups are what the operator has outside the cluster.
 type backups struct {
-	all                       []*backup
+	all                       []*madeBackup
 	place, keyFile, publicKey string       // empty if the masters write no backups
 	dir                       string       // has the objects of the place
 	bucket                    *http.Server // nil if the place is that directory
@@ -39,14 +39,14 @@ func (b *backups) masterFlags() []string {
 }
 
 // chosen counts from the newest.
-func (b *backups) chosen(pick int) *backup {
+func (b *backups) chosen(pick int) *madeBackup {
 	newestFirst := slices.Clone(b.all)
 	slices.Reverse(newestFirst)
 	return choose(newestFirst, pick)
 }
 
-func (w *world) newBackup() *backup {
-	b := &backup{jobs: w.jobs.confirmedSoFar(), revoked: slices.Clone(w.revoked)}
+func (w *world) newBackup() *madeBackup {
+	b := &madeBackup{jobs: w.jobs.confirmedSoFar(), revoked: slices.Clone(w.revoked)}
 	w.backups.all = append(w.backups.all, b)
 	return b
 }
@@ -95,12 +95,12 @@ func (w *world) restore(pick int) bool {
 	return true
 }
 
-func (w *world) restoreBackup(b *backup, pick int) {
+func (w *world) restoreBackup(b *madeBackup, pick int) {
 	w.discardMasters(b)
 	w.original.restoreAndStart(b, pick)
 }
 
-func (s *site) restoreAndStart(b *backup, pick int) {
+func (s *site) restoreAndStart(b *madeBackup, pick int) {
 	first := choose(s.masters, pick)
 	if b.id != "" {
 		s.must(s.backupArguments("restore", b, first)...)
@@ -112,7 +112,7 @@ func (s *site) restoreAndStart(b *backup, pick int) {
 }
 
 // discardMasters leaves nothing of the masters, and expects only what the backup has.
-func (w *world) discardMasters(b *backup) {
+func (w *world) discardMasters(b *madeBackup) {
 	s := w.original
 	w.jobs.pause()
 	for _, m := range s.masters {
@@ -131,14 +131,14 @@ func (w *world) discardMasters(b *backup) {
 	check(os.Mkdir(s.files, 0o700))
 }
 
-func (s *site) backupArguments(verb string, b *backup, m *node) []string {
+func (s *site) backupArguments(verb string, b *madeBackup, m *node) []string {
 	place := &s.w.backups
 	args := []string{"backup", verb, place.place, b.id, "--key-file", place.keyFile,
 		"--work-dir", m.dir, "--advertise", m.address, "--files", s.files}
 	return append(args, s.electionFlags()...)
 }
 
-func (s *site) restoreSnapshot(b *backup, m *node) {
+func (s *site) restoreSnapshot(b *madeBackup, m *node) {
 	if s.kind == zooKeeper {
 		s.must("snapshot", "restore", b.snapshot, "--zk", s.zk)
 		check(os.Mkdir(m.dir, 0o700))

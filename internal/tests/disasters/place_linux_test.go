@@ -140,7 +140,7 @@ func (w *world) emptyPlace(pick int) bool {
 	w.awaitProblem("backup-missing")
 	lostForGood := pick%2 == 1
 	if lostForGood {
-		b.all = filter(b.all, func(saved *backup) bool { return saved.id == "" })
+		b.all = filter(b.all, func(saved *madeBackup) bool { return saved.id == "" })
 	} else {
 		swap()
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/cli"
 	"github.com/meros-project/meros/master"
-	backupapi "github.com/meros-project/meros/master/backup"
+	"github.com/meros-project/meros/master/backup"
 	"github.com/meros-project/meros/master/batch"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -68,7 +68,7 @@ func appendLine(path, line string) error {
 func runCustomMaster(ctx context.Context, args []string) error {
 	dir, address, files := args[0], args[1], args[2]
 	place, id, keyFile := args[3], args[4], args[5]
-	key, err := backupapi.ReadKey(keyFile)
+	key, err := backup.ReadKey(keyFile)
 	if err != nil {
 		return err
 	}

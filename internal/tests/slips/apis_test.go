@@ -42,10 +42,10 @@ const (
 	objects   = "/service/store"
 )
 
-var volumes = []probe{{"ash", "/volumes", "id", []string{"bytes"}}, {"birch", "/volumes", "id", []string{"bytes"}}}
+var volumeProbes = []probe{{"ash", "/volumes", "id", []string{"bytes"}}, {"birch", "/volumes", "id", []string{"bytes"}}}
 
 var apis = []*api{
-	{name: "marathon", forwarders: []forwarder{standby}, prefix: apps, fill: fillMarathon, probes: slices.Concat(volumes, []probe{
+	{name: "marathon", forwarders: []forwarder{standby}, prefix: apps, fill: fillMarathon, probes: slices.Concat(volumeProbes, []probe{
 		{apps, "/v2/apps", "id", []string{"version"}},
 		{apps, "/v2/pods", "id", []string{"version"}},
 		{apps, "/v2/groups/blog", "id", []string{"enforceRole"}},
@@ -60,9 +60,9 @@ var apis = []*api{
 	{name: "launcher-batch", forwarders: []forwarder{follower}, prefix: batchJobs, fill: fillJobs, probes: []probe{
 		{batchJobs, "/v1/jobs", "id", []string{"revision", "priority", "state", "reason"}},
 		{batchJobs, "/v1/periodic", "name", []string{"every", "status"}}}},
-	{name: "controller", forwarders: []forwarder{standby, frameworkTunnel}, prefix: objects, fill: fillController, probes: slices.Concat(volumes, []probe{
+	{name: "controller", forwarders: []forwarder{standby, frameworkTunnel}, prefix: objects, fill: fillController, probes: slices.Concat(volumeProbes, []probe{
 		{objects, "/v1/objects", "name", []string{"spec", "status", "deleting"}}})},
-	{name: "master", forwarders: []forwarder{follower}, fill: fillMaster, probes: slices.Concat(volumes, []probe{
+	{name: "master", forwarders: []forwarder{follower}, fill: fillMaster, probes: slices.Concat(volumeProbes, []probe{
 		{"", "/slaves", "hostname", []string{"state", "deactivated", "reserved_resources"}},
 		{"", "/frameworks", "name", []string{"active"}},
 		{"", "/quota", "role", []string{"guarantee", "limit", "guarantees", "limits"}},
@@ -77,7 +77,7 @@ var apis = []*api{
 		{"", "/access/policy", "", nil},
 		{"", "/access/tokens", "principal", nil},
 		{"", "/ca", "", nil}}},
-	{name: "slave", prefix: "ash", fill: fillTrash, probes: append([]probe{{"ash", "/volumes?trash", "entry", nil}}, volumes...)},
+	{name: "slave", prefix: "ash", fill: fillTrash, probes: append([]probe{{"ash", "/volumes?trash", "entry", nil}}, volumeProbes...)},
 }
 
 // These define an app or a pod with an instance on each slave.

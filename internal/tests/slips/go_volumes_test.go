@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/volumecluster"
-	mastervolumes "github.com/meros-project/meros/master/volumes"
+	"github.com/meros-project/meros/master/volumes"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,7 +30,7 @@ func TestGoCalls_VolumesTakeOnlyWholeIDs(t *testing.T) {
 		c := volumecluster.New(t)
 		dial.Substitute = c.Dial
 		c.Start()
-		ctx, o := t.Context(), mastervolumes.Options{Stop: true}
+		ctx, o := t.Context(), volumes.Options{Stop: true}
 		id := c.StartApp("/db", "old")
 		restored, err := c.Restore(ctx, id, c.Pack("new"), o)
 		require.NoError(t, err)
@@ -54,12 +54,12 @@ func TestGoCalls_VolumesTakeOnlyWholeIDs(t *testing.T) {
 
 		assert.Error(t, errorOf(c.Recover(ctx, entry, id, o)), "swapped")
 		assert.Error(t, errorOf(c.Delete(ctx, entry, o)))
-		assert.Error(t, errorOf(c.Delete(ctx, id, mastervolumes.Options{On: volumecluster.Birch})))
-		assert.Error(t, errorOf(c.Restore(ctx, id, c.Pack("slip"), mastervolumes.Options{To: volumecluster.Birch})))
+		assert.Error(t, errorOf(c.Delete(ctx, id, volumes.Options{On: volumecluster.Birch})))
+		assert.Error(t, errorOf(c.Restore(ctx, id, c.Pack("slip"), volumes.Options{To: volumecluster.Birch})))
 		assert.Error(t, errorOf(c.Restore(ctx, id, strings.NewReader(""), o)))
 		assert.Error(t, errorOf(c.Restore(ctx, id, nil, o)))
 		assert.Error(t, errorOf(c.Save(ctx, id, nil, o)))
-		assert.Error(t, errorOf(mastervolumes.New(nil, mastervolumes.Config{}).Delete(ctx, id, o)))
+		assert.Error(t, errorOf(volumes.New(nil, volumes.Config{}).Delete(ctx, id, o)))
 		assert.Equal(t, before, c.Contents())
 
 		assert.NoError(t, errorOf(c.Recover(ctx, id, entry, o)), "no slip has left a hold")

@@ -63,8 +63,8 @@ func copyTemplate(t core.Task) core.Task {
 // hasValidOwnFields reports whether a plain call is valid if its template is. A call near the size limit
 // is left to the full validation.
 func hasValidOwnFields(t *core.Task) bool {
-	validID := len(t.Task.ID) <= launchercore.MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
-	return validID && !warmcall.IsSlot(t.Task.ID) && len(t.Task.Data) <= launchercore.MaxTaskBytes/2
+	validID := len(t.Task.ID) <= core.MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
+	return validID && !warmcall.IsSlot(t.Task.ID) && len(t.Task.Data) <= core.MaxTaskBytes/2
 }
 
 // isPlainCall reports whether a task is a warm call with no other fields than its ID, its Data and those

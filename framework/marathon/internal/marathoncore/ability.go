@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -83,7 +84,7 @@ func (c *Core) unableSlave(id string, def *spec.App) string {
 // checkAbilities refuses a draft after which an instance could not run on its volumes. A rollback
 // always goes ahead, and the upgrade leaves such an instance alone.
 func (c *Core) checkAbilities(h *change) *spec.Error {
-	if h.ask.Request.Do == Cancel {
+	if h.ask.Request.Do == marathontypes.Cancel {
 		return nil
 	}
 	for _, id := range h.draft.ids() {
@@ -105,8 +106,8 @@ func (c *Core) admissible(h *change, def *spec.App) *spec.App {
 	if r.Tenant == nil {
 		return def
 	}
-	limited := withDefaults(&Tenant{DiskIO: r.Tenant.DiskIO}, def, nil)
-	if limited == def || r.Do == Cancel || c.anySlaveLacks(def.ID, offer.AbilityDiskIO) {
+	limited := withDefaults(&marathontypes.Tenant{DiskIO: r.Tenant.DiskIO}, def, nil)
+	if limited == def || r.Do == marathontypes.Cancel || c.anySlaveLacks(def.ID, offer.AbilityDiskIO) {
 		return limited
 	}
 	return def

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
 )
@@ -25,21 +26,21 @@ type app struct {
 	instances ordered.Map[uint64, *instance] // in creation order
 	counts    [classes]int                   // of instances, by class
 	replaced  []*instance                    // were unreachable, and are killed once replacements are available
-	template  launcher.Task                  // of the instance that was launched last
+	template  core.Task                      // of the instance that was launched last
 	templated *version                       // the version that template was built from
 
-	delay        time.Duration // the current backoff; zero if there is none
-	backoffUntil time.Time     // no instance starts before this time
-	backoffReset *timer        // resets the backoff
-	backoffTimer *timer        // fires at backoffUntil
-	leaseTimer   *timer        // of awaitUnknownLeases
-	waiting      int           // the number of unplaced instances
-	waitingSince time.Time     // zero if no instance waits
-	failure      *Failure      // the last one
-	toAvoid      []sickHosts   // one for each pending replacement of an unhealthy instance
-	idleVolumes  []*idleVolume // oldest first
-	loss         *volumeLoss   // nil unless one is unacknowledged
-	survey       *appSurvey    // nil without persistent volumes
+	delay        time.Duration          // the current backoff; zero if there is none
+	backoffUntil time.Time              // no instance starts before this time
+	backoffReset *timer                 // resets the backoff
+	backoffTimer *timer                 // fires at backoffUntil
+	leaseTimer   *timer                 // of awaitUnknownLeases
+	waiting      int                    // the number of unplaced instances
+	waitingSince time.Time              // zero if no instance waits
+	failure      *marathontypes.Failure // the last one
+	toAvoid      []sickHosts            // one for each pending replacement of an unhealthy instance
+	idleVolumes  []*idleVolume          // oldest first
+	loss         *volumeLoss            // nil unless one is unacknowledged
+	survey       *appSurvey             // nil without persistent volumes
 	strays       []stray
 	indexed      *spec.App       // the definition that is counted in the totals
 	watch        *progressWatch  // nil unless an upgrade may be rolled back

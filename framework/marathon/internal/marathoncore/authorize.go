@@ -3,6 +3,7 @@ package marathoncore
 import (
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -12,7 +13,7 @@ func (h *change) claim(ids ...string) *spec.Error {
 		return nil
 	}
 	for _, id := range ids {
-		if err := h.ask.Request.Authorize(Claim{ID: id}); err != nil {
+		if err := h.ask.Request.Authorize(marathontypes.Claim{ID: id}); err != nil {
 			return err
 		}
 	}
@@ -44,7 +45,7 @@ func (c *Core) claimDefinitions(h *change) *spec.Error {
 	}
 	for _, id := range h.draft.ids() {
 		def, from := h.draft.apps[id].def, c.latest(id).def
-		claim := Claim{ID: id}
+		claim := marathontypes.Claim{ID: id}
 		switch {
 		case def == nil:
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -31,10 +32,10 @@ func runWaiting(w *world) {
 func TestAwaitData_StartsNoEmptyDatabase(t *testing.T) {
 	w, do := newDeletedDatabase(t) // its instances have yet to end
 	body := []byte(`{"instances":2,` + databaseFields + `}`)
-	w.request(Request{Do: Put, ID: "/db", Body: body, AwaitData: true, Force: true})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Body: body, AwaitData: true, Force: true})
 	do("kill-done", "db1 db2")
 	do("next-leader", "")
-	w.request(Request{Do: Put, ID: "/db", Body: body, Force: true})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Body: body, Force: true})
 	w.pass(time.Minute)
 	require.Empty(t, w.waits)
 	require.Contains(t, w.problemCodes(), "volume-missing")
@@ -45,14 +46,14 @@ func TestAwaitData_StartsNoEmptyDatabase(t *testing.T) {
 		require.NotEmpty(t, w.waits[0].Home)
 		runWaiting(w)
 	}
-	w.request(Request{Do: Put, ID: "/db", Body: []byte(`{"instances":3}`), AwaitData: true})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Body: []byte(`{"instances":3}`), AwaitData: true})
 	require.Len(t, w.waits, 1, "an app that has volumes awaits nothing")
 }
 
 func TestAwaitData_OfAnUnknownApp(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "db"}})
 	w.begin()
-	w.request(Request{Do: PutAll, AwaitData: true, Body: []byte(`[{"id":"web","cmd":"serve"},{"id":"db",` + databaseFields + `}]`)})
+	w.request(marathontypes.Request{Do: marathontypes.PutAll, AwaitData: true, Body: []byte(`[{"id":"web","cmd":"serve"},{"id":"db",` + databaseFields + `}]`)})
 	w.pass(time.Minute)
 	require.Len(t, w.waits, 1)
 	require.Empty(t, w.waits[0].Volumes)
@@ -104,7 +105,7 @@ func TestRollback_ADatabaseHoldsBackOnlyItsDependents(t *testing.T) {
 func TestAwaitData_TwoDatabasesAreIndependent(t *testing.T) {
 	w, do := newDatabase(t)
 	runWaiting(w)
-	w.request(Request{Do: PutAll, AwaitData: true, Body: []byte(`[{"id":"a",` + databaseFields + `},{"id":"b","dependencies":["/db"],` + databaseFields + `},
+	w.request(marathontypes.Request{Do: marathontypes.PutAll, AwaitData: true, Body: []byte(`[{"id":"a",` + databaseFields + `},{"id":"b","dependencies":["/db"],` + databaseFields + `},
 		{"id":"on-a","cmd":"serve","dependencies":["/a"]},{"id":"on-b","cmd":"serve","dependencies":["/b"]}]`)})
 	w.pass(time.Minute)
 	require.Empty(t, w.waits)

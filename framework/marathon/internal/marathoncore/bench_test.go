@@ -8,7 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -20,7 +21,7 @@ func (w *bareWorld) roll(room int, pause time.Duration) {
 		if len(w.killed) > 0 {
 			id := w.killed[0]
 			w.killed = w.killed[1:]
-			w.step(Told{Outcomes: []launcher.Outcome{{Kind: launcher.Ended, Task: id, Status: offer.Status{TaskID: id, State: offer.Killed}}}})
+			w.step(Told{Outcomes: []core.Outcome{{Kind: core.Ended, Task: id, Status: offer.Status{TaskID: id, State: offer.Killed}}}})
 			room++
 		} else {
 			id := w.launched[0]
@@ -38,7 +39,7 @@ func (w *bareWorld) deployChain(n int, cmd string) {
 	for i := 1; i < n; i++ {
 		apps = append(apps, fmt.Sprintf(`{"id":"/a%d","cmd":%q,"dependencies":["/a%d"]}`, i, cmd, i-1))
 	}
-	w.do(PutAll, "", "["+strings.Join(apps, ",")+"]")
+	w.do(marathontypes.PutAll, "", "["+strings.Join(apps, ",")+"]")
 	w.roll(n, defaultMinUptime)
 }
 
@@ -52,9 +53,9 @@ func TestChain_AllocationsGrowLinearly(t *testing.T) {
 // The order of the kills is cached, and must follow the instances that leave or return.
 func TestUpgrade_KillOrderFollowsChanges(t *testing.T) {
 	w := newBareWorld(t)
-	w.do(Put, "/a", `{"cmd":"x","instances":6}`)
+	w.do(marathontypes.Put, "/a", `{"cmd":"x","instances":6}`)
 	ids := w.run()
-	w.do(Restart, "/a", "")
+	w.do(marathontypes.Restart, "/a", "")
 	a := w.c.appOf("/a")
 	old := func(i *instance) bool { return i.class&(stale|terminating) == stale }
 	check := func() { require.Equal(t, w.c.chooseVictims(a, 3, old), w.c.chooseOutgoing(a, 3, old)) }
@@ -95,10 +96,10 @@ func BenchmarkUpgradeInLimitedRoom(b *testing.B) {
 	for _, n := range []int{300, 3000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			w := newBareWorld(b)
-			w.do(Put, "/a", fmt.Sprintf(`{"cmd":"x","instances":%d}`, n))
+			w.do(marathontypes.Put, "/a", fmt.Sprintf(`{"cmd":"x","instances":%d}`, n))
 			w.roll(n, 0)
 			for b.Loop() {
-				w.do(Restart, "/a", "")
+				w.do(marathontypes.Restart, "/a", "")
 				w.roll(10, 200*time.Millisecond)
 			}
 		})

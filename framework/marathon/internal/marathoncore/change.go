@@ -3,6 +3,7 @@ package marathoncore
 import (
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/appid"
@@ -106,7 +107,7 @@ type change struct {
 	ask        Asked
 	draft      *draft
 	reader     spec.Reader
-	result     Result
+	result     marathontypes.Result
 	deployment *deployment // nil if there is nothing to do
 	conflicts  []*deployment
 	remainders []*deployment // of the conflicts
@@ -145,7 +146,7 @@ func (c *Core) serveRequest(ev Asked) {
 	}
 	switch {
 	case err != nil:
-		if d := ev.Request.Do; !ev.Request.DryRun && (d == CreateGroup || d == PutGroup || d == PatchGroup || d == DeleteGroup) {
+		if d := ev.Request.Do; !ev.Request.DryRun && (d == marathontypes.CreateGroup || d == marathontypes.PutGroup || d == marathontypes.PatchGroup || d == marathontypes.DeleteGroup) {
 			c.publish("group_change_failed", fields{"groupId": ev.Request.ID, "version": f.version, "reason": err.Error()})
 		}
 		c.refuse(ev, err)
@@ -207,7 +208,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 		return err
 	}
 	if resizes := c.resizesOf(f); h.ask.Request.ReportResizes && len(resizes) > 0 {
-		c.effect(Answer{Ask: h.ask.Ask, Result: Result{Resizes: resizes}})
+		c.effect(Answer{Ask: h.ask.Ask, Result: marathontypes.Result{Resizes: resizes}})
 		return nil
 	}
 	changes := append(c.planDeployment(h), c.planPlaceholders(f, h.ask.Request.AwaitData)...)
@@ -229,7 +230,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 			h.result.Steps = steps(h.deployment)
 		}
 		for _, id := range f.ids() {
-			h.result.Differences = append(h.result.Differences, Difference{ID: id, Before: c.latest(id).def, After: f.apps[id].def})
+			h.result.Differences = append(h.result.Differences, marathontypes.Difference{ID: id, Before: c.latest(id).def, After: f.apps[id].def})
 		}
 		c.effect(Answer{Ask: h.ask.Ask, Result: h.result, Recalled: true})
 		return nil
@@ -315,7 +316,7 @@ func (c *Core) reserveFor(h *change) int {
 	for _, g := range f.groups {
 		adds = adds || g != nil
 	}
-	if !adds || h.ask.Request.Do == Cancel {
+	if !adds || h.ask.Request.Do == marathontypes.Cancel {
 		return 0
 	}
 	apps, instances := c.totalsAfter(f)
@@ -380,7 +381,7 @@ func (c *Core) findConflicts(h *change) *spec.Error {
 		}
 	}
 	for _, d := range c.deployments {
-		if r.Do == Cancel && d.ID == r.ID || locks[d] {
+		if r.Do == marathontypes.Cancel && d.ID == r.ID || locks[d] {
 			h.conflicts = append(h.conflicts, d)
 		}
 	}
@@ -416,7 +417,7 @@ func (c *Core) planDeployment(h *change) (changes []Change) {
 		return nil
 	}
 	d := &deployment{ID: h.result.Deployment, Version: f.version, From: map[string]spec.Time{}, Steps: c.planSteps(f), Step: 1,
-		Rollback: h.ask.Request.Do == Cancel}
+		Rollback: h.ask.Request.Do == marathontypes.Cancel}
 	h.deployment = d
 	for _, id := range f.ids() {
 		d.From[id] = 0

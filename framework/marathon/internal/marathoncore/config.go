@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"strings"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 // DefaultMaxAsked is the default of Config.MaxAsked.
 const DefaultMaxAsked = 1_000
 
-func configWithDefaults(cfg Config) Config {
+func configWithDefaults(cfg marathontypes.Config) marathontypes.Config {
 	if len(cfg.Roles) == 0 {
 		cfg.Roles = []string{"*"}
 	}
@@ -29,7 +30,7 @@ func configWithDefaults(cfg Config) Config {
 }
 
 // ValidateConfig reports the first field with a value that is not allowed.
-func ValidateConfig(cfg Config) error {
+func ValidateConfig(cfg marathontypes.Config) error {
 	cfg = configWithDefaults(cfg)
 	if len(cfg.EnvPrefix) > 100 || strings.ContainsAny(cfg.EnvPrefix, "=\x00") {
 		return fmt.Errorf("marathon: Config.EnvPrefix %.40q: must have at most 100 bytes, and neither = nor a zero byte", cfg.EnvPrefix)
@@ -49,7 +50,7 @@ func ValidateConfig(cfg Config) error {
 
 // withVolumeRole gives an app with persistent volumes and no role one in which resources can be
 // reserved, if the default role is "*".
-func withVolumeRole(cfg *Config, a *spec.App) *spec.App {
+func withVolumeRole(cfg *marathontypes.Config, a *spec.App) *spec.App {
 	if a.Role == "" && cfg.Roles[0] == "*" && len(cfg.Roles) > 1 && a.Resident() {
 		return a.WithRole(cfg.Roles[1])
 	}
@@ -57,7 +58,7 @@ func withVolumeRole(cfg *Config, a *spec.App) *spec.App {
 }
 
 // allows checks what depends on the configuration.
-func allows(cfg *Config, a *spec.App) *spec.Error {
+func allows(cfg *marathontypes.Config, a *spec.App) *spec.Error {
 	role, path := cmp.Or(a.Role, cfg.Roles[0]), "/acceptedResourceRoles"
 	switch {
 	case a.NeedsSecretSource() && !cfg.HasSecrets:

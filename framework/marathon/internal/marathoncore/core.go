@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
@@ -13,7 +14,7 @@ import (
 
 // A Core decides what runs. It belongs to one goroutine.
 type Core struct {
-	cfg Config
+	cfg marathontypes.Config
 	now time.Time
 	out []Effect
 	rnd *rand.Rand
@@ -72,7 +73,7 @@ type Core struct {
 }
 
 // New makes a Core. Its first event must be Loaded.
-func New(cfg Config) (*Core, error) {
+func New(cfg marathontypes.Config) (*Core, error) {
 	if err := ValidateConfig(cfg); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 )
@@ -148,7 +149,7 @@ const maxDependencyWarnings = 10
 
 // emptyDependencies returns a warning for each dependency of a group and its subgroups that names
 // nothing, and so orders nothing. A tenant does not learn what others have defined.
-func (c *Core) emptyDependencies(f *draft, group *spec.Group, tenant *Tenant) (warnings []string) {
+func (c *Core) emptyDependencies(f *draft, group *spec.Group, tenant *marathontypes.Tenant) (warnings []string) {
 	g := c.graph(f)
 	var visit func(*spec.Group)
 	visit = func(from *spec.Group) {

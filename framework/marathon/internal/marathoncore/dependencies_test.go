@@ -4,14 +4,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 func TestDependencies_WarnOfOneThatNamesNothing(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
 	warnings := func(dependency string) []string {
 		body := `{"groups":[{"id":"db","apps":[{"id":"main","cmd":"x"}]},{"id":"web","dependencies":["` + dependency + `"],"apps":[{"id":"main","cmd":"x"}]}]}`
-		effects := w.c.Step(w.now, Asked{Request: Request{Do: PutGroup, ID: "/shop", Body: []byte(body), DryRun: true}}, nil)
+		effects := w.c.Step(w.now, Asked{Request: marathontypes.Request{Do: marathontypes.PutGroup, ID: "/shop", Body: []byte(body), DryRun: true}}, nil)
 		answer := effects[len(effects)-1].(Answer)
 		require.Nil(t, answer.Err)
 		return answer.Result.Warnings

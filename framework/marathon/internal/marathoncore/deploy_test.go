@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 func (w *world) release(api, web string, force bool) string {
 	const apps = `[{"id":"/api","cmd":%q},{"id":"/web","cmd":%q,"dependencies":["/api"]},{"id":"/db","cmd":"v1"}]`
-	return w.request(Request{Do: PutAll, Force: force, Body: fmt.Appendf(nil, apps, api, web)})
+	return w.request(marathontypes.Request{Do: marathontypes.PutAll, Force: force, Body: fmt.Appendf(nil, apps, api, web)})
 }
 
 // stuckRelease has /web wait for its upgrade behind a broken /api.
@@ -49,7 +50,7 @@ func TestForce_TheSameRequestChangesNothing(t *testing.T) {
 
 func TestForce_ReportsAnAppThatItLeavesBehind(t *testing.T) {
 	w := stuckRelease(t)
-	w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"v2"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"v2"}`)})
 	w.play("place; run api3; kill-done api1; pass 5s")
 	require.Equal(t, "web1", w.staying("v1"))
 	require.Equal(t, []string{"service-outdated"}, w.problemCodes())

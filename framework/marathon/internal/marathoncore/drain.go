@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -20,7 +20,7 @@ func (c *Core) setDraining(slave offer.SlaveID, draining bool) {
 }
 
 // setPlace changes an instance's place, and keeps Core.bySlave up to date.
-func (c *Core) setPlace(i *instance, at launcher.Placed) {
+func (c *Core) setPlace(i *instance, at core.Placed) {
 	c.dropFromSlave(i)
 	i.at = at
 	if at.Slave != "" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
@@ -19,13 +20,13 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	}
 
 	r, f := &h.ask.Request, h.draft
-	namedByBody := r.Do == CreateGroup || r.Do == PutGroup || r.Do == PatchGroup
-	if r.ID != "" && r.Do != Cancel && !namedByBody { // before an error can say what exists
+	namedByBody := r.Do == marathontypes.CreateGroup || r.Do == marathontypes.PutGroup || r.Do == marathontypes.PatchGroup
+	if r.ID != "" && r.Do != marathontypes.Cancel && !namedByBody { // before an error can say what exists
 		if err := h.claim(r.ID); err != nil {
 			return false, err
 		}
 	}
-	actsAtOnce := r.Do == Forgive || r.Do == ChangeVolumes || r.Do == Cancel && r.Force
+	actsAtOnce := r.Do == marathontypes.Forgive || r.Do == marathontypes.ChangeVolumes || r.Do == marathontypes.Cancel && r.Force
 	if r.DryRun && actsAtOnce {
 		return false, Errorf(400, "Nothing was changed: this request has no dry run.")
 	}
@@ -34,41 +35,41 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	}
 
 	switch r.Do {
-	case Create, Put, Patch:
+	case marathontypes.Create, marathontypes.Put, marathontypes.Patch:
 		return false, c.putApp(h, r.ID, r.Body, r.Do)
-	case PutAll, PatchAll:
+	case marathontypes.PutAll, marathontypes.PatchAll:
 		return false, c.putApps(h)
-	case Delete:
+	case marathontypes.Delete:
 		if c.latest(r.ID).def == nil || c.latest(r.ID).def.Pod != nil {
 			return false, noApp(r.ID)
 		}
 		f.set(r.ID, nil)
-	case Restart:
+	case marathontypes.Restart:
 		def := c.latest(r.ID).def
 		if def == nil || def.Pod != nil && h.ask.reason == "" { // the API has no restart of pods
 			return false, noApp(r.ID)
 		}
 		f.set(r.ID, def)
 		f.restart[r.ID] = true
-	case KillInstances:
+	case marathontypes.KillInstances:
 		if c.onHold() {
 			return false, refusalOnHold("Marathon kills nothing; meros kill still ends a task")
 		}
 		return false, c.killInstances(h)
-	case Cancel:
+	case marathontypes.Cancel:
 		return c.cancel(h)
-	case Forgive:
+	case marathontypes.Forgive:
 		a, ok := c.apps.Get(r.ID)
 		if !ok || a.waiting == 0 && a.delay == 0 {
 			return false, Errorf(404, "Application %s not found in tasks queue.", r.ID)
 		}
 		c.resetBackoff(a)
 		return true, nil
-	case CreateGroup, PutGroup, PatchGroup, DeleteGroup:
+	case marathontypes.CreateGroup, marathontypes.PutGroup, marathontypes.PatchGroup, marathontypes.DeleteGroup:
 		return false, c.editGroup(h)
-	case ChangeVolumes:
+	case marathontypes.ChangeVolumes:
 		return c.changeVolumes(h)
-	case CreatePod, PutPod, DeletePod:
+	case marathontypes.CreatePod, marathontypes.PutPod, marathontypes.DeletePod:
 		return false, c.editPod(h)
 	default:
 		return false, Errorf(400, "verb %d is not known", r.Do)
@@ -77,13 +78,13 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 }
 
 // checkRequiredVersion enforces Request.IfVersion.
-func (c *Core) checkRequiredVersion(r *Request) *spec.Error {
+func (c *Core) checkRequiredVersion(r *marathontypes.Request) *spec.Error {
 	if r.IfVersion == 0 {
 		return nil
 	}
 
 	switch def := c.latest(r.ID).def; {
-	case r.Do != Put:
+	case r.Do != marathontypes.Put:
 		return Errorf(400, "Nothing was changed: only a PUT of one app can require a version.")
 	case def == nil:
 		return noApp(r.ID)
@@ -96,7 +97,7 @@ func (c *Core) checkRequiredVersion(r *Request) *spec.Error {
 func noApp(id string) *spec.Error { return Errorf(404, "App '%s' does not exist", id) }
 
 // putApp adds the app that body defines to the draft.
-func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
+func (c *Core) putApp(h *change, id string, body []byte, do marathontypes.Verb) *spec.Error {
 	if id != "" {
 		if err := h.claim(id); err != nil {
 			return err
@@ -111,7 +112,7 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 		if before = c.latest(id).def; before != nil && before.Pod != nil {
 			return spec.Invalid("/id", "is %s, must not be that of a pod", id)
 		}
-		if before == nil && do == Patch {
+		if before == nil && do == marathontypes.Patch {
 			return noApp(id)
 		}
 		if before != nil && !h.ask.Request.Replace {
@@ -135,7 +136,7 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 	if def == nil {
 		return spec.Invalid("/", "says nothing about the app")
 	}
-	if do == Create && c.latest(def.ID).def != nil {
+	if do == marathontypes.Create && c.latest(def.ID).def != nil {
 		return h.exists("An app with id [%s] already exists.", def.ID)
 	}
 	h.draft.set(def.ID, def)
@@ -161,9 +162,9 @@ func (c *Core) putApps(h *change) *spec.Error {
 		return err
 	}
 
-	do := Patch
-	if h.ask.Request.Do == PutAll {
-		do = Put
+	do := marathontypes.Patch
+	if h.ask.Request.Do == marathontypes.PutAll {
+		do = marathontypes.Put
 		if err := c.checkNewApps(h, ids); err != nil {
 			return err
 		}

@@ -2,7 +2,8 @@ package marathoncore
 
 import (
 	"github.com/meros-project/meros/framework/internal/launchercore"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -23,7 +24,7 @@ type (
 	// Asked is a request, answered by an Answer.
 	Asked struct {
 		Ask     uint64
-		Request Request
+		Request marathontypes.Request
 
 		reason string // of a Cancel or a Restart that the core has asked for itself
 	}
@@ -39,7 +40,7 @@ type (
 	// repeated.
 	Told struct {
 		Token    uint64
-		Outcomes []launcher.Outcome
+		Outcomes []core.Outcome
 	}
 	// Apart says that there is no connection to a master, or that there is one again.
 	Apart struct{ Now bool }
@@ -47,6 +48,8 @@ type (
 	SlavesListed struct{ Slaves []offer.ListedSlave }
 	// Draining says that a slave is being drained, or no longer is.
 	Draining offer.DrainNotice
+	// Probed is the result of a Probe.
+	Probed marathontypes.Probed
 	// Tick says that Deadline has passed.
 	Tick struct{}
 )
@@ -77,13 +80,13 @@ type (
 		Reserve int
 	}
 	// Launch has the launcher run an instance.
-	Launch struct{ Task launcher.Task }
+	Launch struct{ Task core.Task }
 	// LaunchGroup has it run an instance of a pod.
-	LaunchGroup struct{ Group launcher.Group }
+	LaunchGroup struct{ Group core.Group }
 	// Adopt tells the launcher of an instance that may run already.
 	Adopt struct {
-		Task  launcher.Task
-		At    launcher.Placed
+		Task  core.Task
+		At    core.Placed
 		State offer.State
 	}
 	// Kill ends an instance; a nil Policy is the cluster's.
@@ -113,7 +116,7 @@ type (
 	// Discount has the constraints with these operators ignore a task, and all others count it.
 	Discount struct {
 		Task      offer.TaskID
-		Operators []launcher.Operator
+		Operators []core.Operator
 	}
 	// Regroup tells GROUP_BY how many values of each field a set is to use; see launchercore.Regrouped.
 	Regroup launchercore.Regrouped
@@ -125,7 +128,7 @@ type (
 	// a commit, so it is valid only if this core still leads.
 	Answer struct {
 		Ask      uint64
-		Result   Result
+		Result   marathontypes.Result
 		Err      *spec.Error
 		Recalled bool
 	}
@@ -138,6 +141,8 @@ type (
 	Publish struct{ Notice Notice }
 	// Fail ends this leadership, because the state in memory may differ from the store.
 	Fail struct{ Why string }
+	// Probe asks for one health or readiness check, whose result is a Probed.
+	Probe marathontypes.Probe
 )
 
 func (Commit) effect()      {}

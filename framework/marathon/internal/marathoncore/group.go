@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 )
@@ -13,7 +14,7 @@ import (
 // editGroup sets, changes or removes a group with everything in it.
 func (c *Core) editGroup(h *change) *spec.Error {
 	r, f := &h.ask.Request, h.draft
-	if r.Do == DeleteGroup {
+	if r.Do == marathontypes.DeleteGroup {
 		if !c.showsGroup(r.ID) {
 			return noGroup(r.ID)
 		}
@@ -33,15 +34,15 @@ func (c *Core) editGroup(h *change) *spec.Error {
 	}
 
 	there := c.showsGroup(g.ID)
-	if r.Do == CreateGroup {
+	if r.Do == marathontypes.CreateGroup {
 		if c.latest(g.ID).def != nil || g.ID != "/" && c.isGroup(nil, g.ID) {
 			return Errorf(409, "Group %s is already created. Use PUT to change this group.", g.ID)
 		}
 	}
 	switch {
-	case r.Do == PatchGroup && !there:
+	case r.Do == marathontypes.PatchGroup && !there:
 		return noGroup(g.ID)
-	case r.Do == PatchGroup:
+	case r.Do == marathontypes.PatchGroup:
 		if err := g.Only(); err != nil {
 			return err
 		}
@@ -205,13 +206,13 @@ func (c *Core) GroupVersions(group string) []spec.Time {
 
 // Group is a group as clients see it.
 type Group struct {
-	ID           string    `json:"id"`
-	Version      spec.Time `json:"version"`
-	Dependencies []string  `json:"dependencies"`
-	EnforceRole  bool      `json:"enforceRole"`
-	Apps         []App     `json:"apps"`
-	Pods         []any     `json:"pods"`
-	Groups       []*Group  `json:"groups"`
+	ID           string              `json:"id"`
+	Version      spec.Time           `json:"version"`
+	Dependencies []string            `json:"dependencies"`
+	EnforceRole  bool                `json:"enforceRole"`
+	Apps         []marathontypes.App `json:"apps"`
+	Pods         []any               `json:"pods"`
+	Groups       []*Group            `json:"groups"`
 }
 
 // Group returns a group at a version, or the current one for 0. It returns nil if the group did not
@@ -228,7 +229,7 @@ func (c *Core) Group(id string, at spec.Time, tasks bool) *Group {
 			if g := c.groupAsOf(path, at); g != nil {
 				info = *g
 			}
-			all[path] = &Group{ID: path, Dependencies: nonNil(info.Dependencies), EnforceRole: info.EnforceRole, Apps: []App{}, Pods: []any{}, Groups: []*Group{}}
+			all[path] = &Group{ID: path, Dependencies: nonNil(info.Dependencies), EnforceRole: info.EnforceRole, Apps: []marathontypes.App{}, Pods: []any{}, Groups: []*Group{}}
 			if path != id {
 				above := need(appid.Parent(path))
 				above.Groups = append(above.Groups, all[path])

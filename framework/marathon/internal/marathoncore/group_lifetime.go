@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 )
@@ -12,7 +13,7 @@ import (
 // The request needs no right to that group.
 func (c *Core) keepEmptiedGroup(h *change) {
 	r, f := &h.ask.Request, h.draft
-	deletes := r.Do == Delete || r.Do == DeletePod || r.Do == DeleteGroup
+	deletes := r.Do == marathontypes.Delete || r.Do == marathontypes.DeletePod || r.Do == marathontypes.DeleteGroup
 	if parent := appid.Parent(r.ID); deletes && parent != "" && !c.isGroup(f, parent) {
 		f.groups[parent], f.emptied = nil, parent
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -35,7 +36,7 @@ type bareWorld struct {
 }
 
 func newBareWorld(t testing.TB) *bareWorld {
-	c, err := New(Config{Seed: 1, MinUptime: -1, Work: 100_000, Roles: []string{"*", "db"}})
+	c, err := New(marathontypes.Config{Seed: 1, MinUptime: -1, Work: 100_000, Roles: []string{"*", "db"}})
 	require.NoError(t, err)
 	w := &bareWorld{t: t, c: c, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	w.step(Loaded{})
@@ -57,23 +58,23 @@ func (w *bareWorld) step(ev Event) {
 	}
 }
 
-func (w *bareWorld) try(r Request) *spec.Error {
+func (w *bareWorld) try(r marathontypes.Request) *spec.Error {
 	w.answer = Answer{Err: errLater}
 	w.step(Asked{Request: r})
 	return w.answer.Err
 }
 
-func (w *bareWorld) do(verb Verb, id, body string) {
-	require.Nil(w.t, w.try(Request{Do: verb, ID: id, Body: []byte(body), Force: true}))
+func (w *bareWorld) do(verb marathontypes.Verb, id, body string) {
+	require.Nil(w.t, w.try(marathontypes.Request{Do: verb, ID: id, Body: []byte(body), Force: true}))
 }
 
 // start runs a launched instance on a host of its own.
 func (w *bareWorld) start(id offer.TaskID) {
 	w.hosts++
 	host := fmt.Sprint("host", w.hosts)
-	at := launcher.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(host), Hostname: host, Ports: []uint64{31000}}
-	w.step(Told{Outcomes: []launcher.Outcome{{Kind: launcher.Launching, Task: id, Placed: at},
-		{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}}}})
+	at := core.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(host), Hostname: host, Ports: []uint64{31000}}
+	w.step(Told{Outcomes: []core.Outcome{{Kind: core.Launching, Task: id, Placed: at},
+		{Kind: core.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}}}})
 }
 
 // run starts the launched instances one by one.
@@ -99,41 +100,41 @@ const stoppedApp = `{"id":"a#","cmd":"x","instances":0,"portDefinitions":[{"port
 
 var listRequests = map[string]func(w *bareWorld, n int){
 	"put apps": func(w *bareWorld, n int) {
-		w.do(PutAll, "", listOf(n, stoppedApp))
-		w.do(PatchAll, "", listOf(n, `{"id":"a#","cmd":"y"}`))
+		w.do(marathontypes.PutAll, "", listOf(n, stoppedApp))
+		w.do(marathontypes.PatchAll, "", listOf(n, `{"id":"a#","cmd":"y"}`))
 		require.Len(w.t, w.c.totals.ports, n)
 	},
 	"deploy apps": func(w *bareWorld, n int) {
-		w.do(PutAll, "", listOf(n, `{"id":"a#","cmd":"x"}`))
+		w.do(marathontypes.PutAll, "", listOf(n, `{"id":"a#","cmd":"x"}`))
 		require.Len(w.t, w.run(), n)
 		require.Empty(w.t, w.c.deployments)
 	},
 	"replace groups": func(w *bareWorld, n int) {
-		w.do(PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"old#","apps":[`+stoppedApp+`]}`)+`}`)
-		w.do(PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"new#"}`)+`}`)
+		w.do(marathontypes.PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"old#","apps":[`+stoppedApp+`]}`)+`}`)
+		w.do(marathontypes.PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"new#"}`)+`}`)
 		require.Zero(w.t, w.c.totals.apps)
 	},
 	"depend on a group": func(w *bareWorld, n int) {
-		w.do(PutGroup, "/base", `{"apps":`+listOf(n, stoppedApp)+`}`)
-		w.do(PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"g#","dependencies":["/base"],"apps":[`+stoppedApp+`]}`)+`}`)
+		w.do(marathontypes.PutGroup, "/base", `{"apps":`+listOf(n, stoppedApp)+`}`)
+		w.do(marathontypes.PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"g#","dependencies":["/base"],"apps":[`+stoppedApp+`]}`)+`}`)
 		require.Empty(w.t, w.answer.Result.Warnings)
 	},
 	"delete and roll back a group": func(w *bareWorld, n int) {
-		w.do(PutGroup, "/g", `{"apps":`+listOf(n, stoppedApp)+`}`)
+		w.do(marathontypes.PutGroup, "/g", `{"apps":`+listOf(n, stoppedApp)+`}`)
 		version := w.answer.Result.Version
-		w.do(DeleteGroup, "/g", "")
-		w.do(PutGroup, "/g", fmt.Sprintf(`{"version":"%s"}`, version))
+		w.do(marathontypes.DeleteGroup, "/g", "")
+		w.do(marathontypes.PutGroup, "/g", fmt.Sprintf(`{"version":"%s"}`, version))
 		require.Equal(w.t, n, w.c.totals.apps)
 	},
 	"cancel": func(w *bareWorld, n int) {
-		w.do(PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"g#","apps":[{"id":"a","cmd":"x"}]}`)+`}`)
-		require.Nil(w.t, w.try(Request{Do: Cancel, ID: w.answer.Result.Deployment}))
+		w.do(marathontypes.PutGroup, "/g", `{"groups":`+listOf(n/2, `{"id":"g#","apps":[{"id":"a","cmd":"x"}]}`)+`}`)
+		require.Nil(w.t, w.try(marathontypes.Request{Do: marathontypes.Cancel, ID: w.answer.Result.Deployment}))
 		require.Zero(w.t, w.c.totals.apps)
 	},
 	"kill instances": func(w *bareWorld, n int) {
-		w.do(Put, "/a", fmt.Sprintf(`{"cmd":"x","instances":%d}`, n))
+		w.do(marathontypes.Put, "/a", fmt.Sprintf(`{"cmd":"x","instances":%d}`, n))
 		ids := w.run()
-		require.Nil(w.t, w.try(Request{Do: KillInstances, Instances: append(ids, ids...)}))
+		require.Nil(w.t, w.try(marathontypes.Request{Do: marathontypes.KillInstances, Instances: append(ids, ids...)}))
 		require.Len(w.t, w.answer.Result.Tasks, n)
 	},
 }
@@ -180,21 +181,21 @@ func TestListRequests_CostIsLinear(t *testing.T) {
 
 func TestPutApps_TooManyAreRefusedBeforeTheyAreRead(t *testing.T) {
 	w := newBareWorld(t)
-	err := w.try(Request{Do: PutAll, Body: []byte(listOf(5000, `{"id":"a#","instances":-1}`))})
+	err := w.try(marathontypes.Request{Do: marathontypes.PutAll, Body: []byte(listOf(5000, `{"id":"a#","instances":-1}`))})
 	require.NotNil(t, err)
 	assert.Equal(t, 422, err.Status)
 	assert.Contains(t, err.Error(), "creates 5000 apps at once, must be at most 4096")
 
 	// The count must not tell a client which of another's apps exist.
 	denied := Errorf(403, "denied")
-	err = w.try(Request{Do: PutAll, Body: []byte(listOf(5000, stoppedApp)), Authorize: func(Claim) *spec.Error { return denied }})
+	err = w.try(marathontypes.Request{Do: marathontypes.PutAll, Body: []byte(listOf(5000, stoppedApp)), Authorize: func(marathontypes.Claim) *spec.Error { return denied }})
 	assert.Equal(t, 403, err.Status)
 }
 
 func TestPutApps_UnchangedOnesDoNotCount(t *testing.T) {
 	testenv.Integration(t) // slow
 	w := newBareWorld(t)
-	w.do(PutAll, "", listOf(200, stoppedApp))
-	w.do(PutAll, "", listOf(kvtable.MaxChanges+100, stoppedApp))
+	w.do(marathontypes.PutAll, "", listOf(200, stoppedApp))
+	w.do(marathontypes.PutAll, "", listOf(kvtable.MaxChanges+100, stoppedApp))
 	assert.Equal(t, kvtable.MaxChanges+100, w.c.totals.apps)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -368,9 +369,9 @@ func (c *Core) applyReadiness(i *instance, ev *Probed) {
 		status = 504
 	}
 	i.ready = slices.Contains(r.HTTPStatusCodesForReady, status)
-	i.response = &Readied{Name: r.Name, TaskID: i.id, Ready: i.ready}
+	i.response = &marathontypes.Readied{Name: r.Name, TaskID: i.id, Ready: i.ready}
 	if r.PreserveLastResponse {
-		i.response.LastResponse = &ReadyMessage{Status: status, ContentType: ev.Type, Body: ev.Body}
+		i.response.LastResponse = &marathontypes.ReadyMessage{Status: status, ContentType: ev.Type, Body: ev.Body}
 	}
 	c.markDirty(i.app) // its readiness is now known
 	if i.ready && !i.terminating && i.pendingKill == nil {

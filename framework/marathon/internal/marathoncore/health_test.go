@@ -7,15 +7,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 // placedApp returns a world with the app /web, whose instances have places.
 func placedApp(t *testing.T, settings string) *world {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*"}})
 	w.begin()
-	w.step(Asked{Ask: 1, Request: Request{Do: Create, Body: []byte(`{"id":"web","cmd":"serve",` + settings + `}`)}})
+	w.step(Asked{Ask: 1, Request: marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"web","cmd":"serve",` + settings + `}`)}})
 	w.place(len(w.waits))
 	return w
 }
@@ -93,9 +94,9 @@ func TestBackoff_RunIsMeasuredOnTheSlavesClock(t *testing.T) {
 		for _, ran := range []time.Duration{recovery.LongRun - time.Second, recovery.LongRun} {
 			w := placedApp(t, `"instances":1`)
 			i := w.c.instances[w.id("web1")]
-			w.tell(launcher.Outcome{Kind: launcher.Changed, Task: i.at.Task, Status: offer.Status{State: offer.Running, Time: w.now.Add(skew)}})
+			w.tell(core.Outcome{Kind: core.Changed, Task: i.at.Task, Status: offer.Status{State: offer.Running, Time: w.now.Add(skew)}})
 			w.pass(ran)
-			w.tell(launcher.Outcome{Kind: launcher.Ended, Task: i.at.Task, Status: offer.Status{State: offer.Failed, Time: w.now.Add(skew)}})
+			w.tell(core.Outcome{Kind: core.Ended, Task: i.at.Task, Status: offer.Status{State: offer.Failed, Time: w.now.Add(skew)}})
 			require.Equal(t, ran < recovery.LongRun, i.app.delay > 0, "skew %v, ran %v", skew, ran)
 		}
 	}

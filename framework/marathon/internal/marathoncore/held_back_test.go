@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 // waitingWeb has three instances of /web wait for their upgrade behind a broken /api.
@@ -20,12 +22,12 @@ func waitingWeb(t *testing.T) *world {
 
 func (w *world) releaseWithScale(api, web string, instances int) string {
 	const apps = `[{"id":"/api","cmd":%q},{"id":"/web","cmd":%q,"instances":%d,"dependencies":["/api"]}]`
-	return w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, apps, api, web, instances)})
+	return w.request(marathontypes.Request{Do: marathontypes.PutAll, Force: true, Body: fmt.Appendf(nil, apps, api, web, instances)})
 }
 
 func (w *world) rollBackAPI() {
 	body := fmt.Appendf(nil, `{"version":%q}`, w.c.AvailableVersions("/api")[0])
-	require.Contains(w.t, w.request(Request{Do: Put, ID: "/api", Force: true, Body: body}), "answer: done")
+	require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: body}), "answer: done")
 }
 
 func TestHeldBack_ScalingReleasesNothing(t *testing.T) {
@@ -37,7 +39,7 @@ func TestHeldBack_ScalingReleasesNothing(t *testing.T) {
 	scalings := map[string]func(*world){
 		"Put": func(w *world) { w.force(`"instances":2`) },
 		"Kill": func(w *world) {
-			w.request(Request{Do: KillInstances, Force: true, Scale: true, Instances: []string{w.id("web3")}})
+			w.request(marathontypes.Request{Do: marathontypes.KillInstances, Force: true, Scale: true, Instances: []string{w.id("web3")}})
 		},
 		"WholeFile": func(w *world) { w.releaseWithScale(w.c.latest("/api").def.Cmd, "v2", 2) },
 	}
@@ -74,7 +76,7 @@ func TestHeldBack_ScalingUpIsRefused(t *testing.T) {
 	require.Equal(t, []string{"/api /web"}, w.deploying())
 
 	w.rollBackAPI()
-	require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "meros apps rollback /web")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "meros apps rollback /web")
 	w.rollBack(true)
 	w.force(`"instances":4`)
 	require.Equal(t, "web1 web2 web3 web4", w.staying("v1"))
@@ -111,9 +113,11 @@ func TestHeldBack_AWholeFileStartsNoInstanceEarly(t *testing.T) {
 func TestHeldBack_LeftBehindDoesNotGrow(t *testing.T) {
 	replacements := map[string]func(*world){
 		"Rollback": (*world).rollBackAPI,
-		"Scaling":  func(w *world) { w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)}) },
-		"Cancel":   func(w *world) { w.play("cancel force") },
-		"SlowFix":  func(w *world) { w.releaseWithScale("slow", "v2", 5) },
+		"Scaling": func(w *world) {
+			w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)})
+		},
+		"Cancel":  func(w *world) { w.play("cancel force") },
+		"SlowFix": func(w *world) { w.releaseWithScale("slow", "v2", 5) },
 	}
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
@@ -138,7 +142,7 @@ func TestHeldBack_GrowsOnceItIsMended(t *testing.T) {
 		w.rollBackAPI()
 		w.play("pass 5s")
 		require.Contains(t, w.problemCodes(), "service-outdated")
-		require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "must be at most 3")
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "must be at most 3")
 
 		mend(w)
 		w.settle()
@@ -150,7 +154,7 @@ func TestHeldBack_MoreInstancesThanRunWaitToo(t *testing.T) {
 	for _, n := range []int{2, 4} {
 		w := privateWorld(t)
 		w.releaseWithScale("slow", "v2", 3)
-		require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":2}`)}), "answer 409")
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":2}`)}), "answer 409")
 		w.force(fmt.Sprintf(`"instances":%d`, n))
 		require.Empty(t, w.staying("v2"))
 		w.play("place; next-leader")
@@ -168,7 +172,7 @@ func TestHeldBack_TheWaitEndsDuringAScaling(t *testing.T) {
 	w := privateWorld(t)
 	w.releaseWithScale("slow", "v2", 3)
 	w.play("place")
-	commit := w.c.Step(w.now, Asked{Request: Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"instances":2}`)}}, nil)
+	commit := w.c.Step(w.now, Asked{Request: marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte(`{"instances":2}`)}}, nil)
 	w.play("run api1")
 	w.work(commit)
 	require.Len(t, strings.Fields(w.staying("v2")), 2)
@@ -177,7 +181,7 @@ func TestHeldBack_TheWaitEndsDuringAScaling(t *testing.T) {
 func TestHeldBack_ScalingAGroup(t *testing.T) {
 	w := waitingWeb(t)
 	w.rollBackAPI()
-	w.request(Request{Do: PutAll, Body: []byte(`[{"id":"/api","instances":2},{"id":"/web","instances":2}]`)})
+	w.request(marathontypes.Request{Do: marathontypes.PutAll, Body: []byte(`[{"id":"/api","instances":2},{"id":"/web","instances":2}]`)})
 	w.play("place; run api3")
 	require.Equal(t, "web1 web2", w.staying("v1"))
 	require.Empty(t, w.staying("v2"))
@@ -241,7 +245,7 @@ func TestHeldBack_NotAfterItsUpgradeHasBegun(t *testing.T) {
 			w.play("place; run api2; kill-done api1")
 		},
 		"BehindAScaling": func(w *world) {
-			w.request(Request{Do: PutAll, Body: []byte(`[{"id":"/api","instances":3},{"id":"/web","cmd":"v2"}]`)})
+			w.request(marathontypes.Request{Do: marathontypes.PutAll, Body: []byte(`[{"id":"/api","instances":3},{"id":"/web","cmd":"v2"}]`)})
 		},
 	}
 	for name, release := range halts {
@@ -252,7 +256,7 @@ func TestHeldBack_NotAfterItsUpgradeHasBegun(t *testing.T) {
 				w.play("place; run api1; place; run web1")
 				release(w)
 				w.play("cancel force")
-				w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)})
+				w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)})
 				w.play(failover)
 
 				w.force(`"instances":3`)
@@ -270,7 +274,7 @@ func TestHeldBack_NotByALaterReleaseOfItsDependency(t *testing.T) {
 	w.play("place; run api1; place; run web1")
 	w.releaseWithScale("v2", "v2", 1)
 	w.play("place; run api2; kill-done api1; cancel force; next-leader")
-	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"cmd":"v3"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Body: []byte(`{"cmd":"v3"}`)})
 
 	w.force(`"instances":3`)
 	require.Equal(t, restarting, w.c.appOf("/web").mode)
@@ -283,8 +287,8 @@ func TestHeldBack_UntilItsDependencyIsReleased(t *testing.T) {
 	w.play("place; run api1; place; run web1")
 	w.releaseWithScale("v2", "v2", 1)
 	w.play("cancel force")
-	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"instances":2}`)})
-	require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":3}`)}), "held back")
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Body: []byte(`{"instances":2}`)})
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":3}`)}), "held back")
 
 	w.play("kill-done api2; place; run api3 api4; kill-done api1")
 	w.force(`"instances":3`)
@@ -295,10 +299,10 @@ func TestHeldBack_OutlastsTheVersionsOfItsDependency(t *testing.T) {
 	w := waitingWeb(t)
 	w.rollBackAPI()
 	for n := range 60 {
-		w.request(Request{Do: Put, ID: "/api", Force: true, Body: fmt.Appendf(nil, `{"instances":%d}`, 2-n%2)})
+		w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: fmt.Appendf(nil, `{"instances":%d}`, 2-n%2)})
 	}
 	w.play("next-leader")
-	require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "held back")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "held back")
 }
 
 // In each fixture, one instance of /web runs "v1", and its release "v2" has three. Those named unmarked
@@ -312,7 +316,7 @@ func TestLoad_HeldBackFixtures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := loadFixture(t, name)
-			w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"instances":2}`)})
+			w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte(`{"instances":2}`)})
 			require.Equal(t, held, w.c.appOf("/web").mode != restarting)
 			require.Equal(t, held, w.staying("v2") == "")
 		})

@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 const mountsLink = `"container":{"type":"MESOS","volumes":[{"containerPath":"d","hostPath":"/srv/a/link","mode":"RW"}]}`
 
-func tenantWithRoot() *Tenant {
+func tenantWithRoot() *marathontypes.Tenant {
 	tenant := tenantWith(0, 100)
 	tenant.HostRoots = []string{"/srv/a"}
 	return tenant
@@ -20,7 +21,7 @@ func tenantWithRoot() *Tenant {
 func TestHostRoots_ReachTasks(t *testing.T) {
 	w := privateWorld(t)
 	w.putApp(tenantWithRoot(), "/web", mountsLink)
-	w.request(Request{Do: CreatePod, Tenant: tenantWithRoot(), Body: []byte(`{"id":"/pod","volumes":[{"name":"v","host":"/srv/a/link"}],
+	w.request(marathontypes.Request{Do: marathontypes.CreatePod, Tenant: tenantWithRoot(), Body: []byte(`{"id":"/pod","volumes":[{"name":"v","host":"/srv/a/link"}],
 		"containers":[{"name":"c","exec":{"command":{"shell":"x"}},"volumeMounts":[{"name":"v","mountPath":"d"}]}]}`)})
 	w.begin()
 	w.place(2)
@@ -53,14 +54,14 @@ func TestHostRoots_ComeWithAChange(t *testing.T) {
 
 	w.putApp(tenant, "/web", `"mem":64,`+mountsLink)
 	require.Equal(t, tenant.HostRoots, latest())
-	w.request(Request{Do: Cancel, ID: w.c.deployments[0].ID, Tenant: tenant})
+	w.request(marathontypes.Request{Do: marathontypes.Cancel, ID: w.c.deployments[0].ID, Tenant: tenant})
 	require.Empty(t, latest(), "a cancelled change leaves the app as it was")
 
 	w.putApp(tenant, "/web", `"mem":64,`+mountsLink)
 	w.putApp(nil, "/web", `"mem":65,`+mountsLink)
 	require.Equal(t, tenant.HostRoots, latest(), "the tenant can still change the links")
 
-	w.request(Request{Do: Put, ID: "/web", Force: true, Tenant: tenant, Body: fmt.Appendf(nil, `{"version":%q}`, first)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Tenant: tenant, Body: fmt.Appendf(nil, `{"version":%q}`, first)})
 	require.Equal(t, first, w.c.latest("/web").configVersion)
 	require.Equal(t, tenant.HostRoots, latest())
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
@@ -55,7 +55,7 @@ func (h *idleVolume) instance(pod bool) string {
 func (h *idleVolume) volumeID(n int) string { return launchercore.VolumeID(offer.TaskID(h.ID), n) }
 
 // volumePlace returns the place of the task that has the instance's persistent volumes.
-func (i *instance) volumePlace() launcher.Placed {
+func (i *instance) volumePlace() core.Placed {
 	if p := i.volumeOwner(); p != nil {
 		return p.at
 	}
@@ -113,7 +113,7 @@ func (c *Core) releaseVolumes(i *instance, st *offer.Status) []Change {
 func (i *instance) inheritsData() bool { return i.reused != nil && !i.reused.Unused }
 
 // bindVolumes says where the volumes of a task are, or how to label new ones.
-func (i *instance) bindVolumes(t *launcher.Task) {
+func (i *instance) bindVolumes(t *core.Task) {
 	if len(t.Volumes) == 0 {
 		return
 	}
@@ -199,7 +199,7 @@ func (c *Core) checkResidentChange(from, to *spec.App) *spec.Error {
 	if from == nil || !from.Resident() {
 		return nil
 	}
-	samePath := func(x, y launcher.Volume) bool { return x.Path == y.Path }
+	samePath := func(x, y core.Volume) bool { return x.Path == y.Path }
 	if !slices.EqualFunc(from.Persistent(), to.Persistent(), samePath) || ownerName(from) != ownerName(to) {
 		return spec.Invalid("/container/volumes", "has other persistent volumes than before, must have the same: only their sizes may change")
 	}

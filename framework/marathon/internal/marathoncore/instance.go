@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
@@ -26,7 +27,7 @@ type instance struct {
 	version *version
 	class   class
 
-	at               launcher.Placed // zero until it has a place
+	at               core.Placed // zero until it has a place
 	ports            []int
 	state            offer.State
 	heard            bool      // this leader has received a status for it
@@ -49,8 +50,8 @@ type instance struct {
 	hasSuccessor bool // it has earned one; see successor.go
 	isSuccessor  bool
 
-	discounted []launcher.Operator // of the constraints that ignore it
-	avoided    sickHosts           // by its launch
+	discounted []core.Operator // of the constraints that ignore it
+	avoided    sickHosts       // by its launch
 
 	health         []*health // by the app's health checks
 	slaveHealth    *bool     // the result of the slave's health check; nil if there is none
@@ -67,7 +68,7 @@ type instance struct {
 	surplus        bool   // it is killed only if its disruption budget allows
 	ready          bool   // it has passed its readiness check once, or has none
 	readinessTimer *timer // the next readiness check
-	response       *Readied
+	response       *marathontypes.Readied
 }
 
 func (i *instance) placed() bool { return i.at.Task != "" }
@@ -141,7 +142,7 @@ func (c *Core) launchInstance(i *instance) {
 }
 
 // task returns the task of an app's instance.
-func (i *instance) task() launcher.Task {
+func (i *instance) task() core.Task {
 	a := i.app
 	if a.templated != i.version {
 		a.template, a.templated = i.def().Task("template", nil), i.version
@@ -268,7 +269,7 @@ func (c *Core) mustSucceed(err string) {
 // A batch holds the uncommitted changes of outcomes that were already applied in memory. After a
 // failed commit the outcomes are redelivered; they are skipped, and the changes are retried.
 type batch struct {
-	outcomes recovery.Redelivery[launcher.Outcome]
+	outcomes recovery.Redelivery[core.Outcome]
 	changes  []Change
 }
 
@@ -323,7 +324,7 @@ func (c *Core) handleOutcomes(ev Told) {
 		}
 		i := c.instances[string(o.Task)]
 		switch o.Kind {
-		case launcher.Launching:
+		case core.Launching:
 			if i != nil {
 				c.handlePlacement(i, o)
 				changes = append(changes, i.entry())
@@ -331,11 +332,11 @@ func (c *Core) handleOutcomes(ev Told) {
 					changes = append(changes, Change{Key: volumePrefix + i.id})
 				}
 			}
-		case launcher.Changed, launcher.Returned:
+		case core.Changed, core.Returned:
 			if i != nil && c.applyStatus(i, &o.Status) {
 				changes = append(changes, i.entry())
 			}
-		case launcher.Ended, launcher.Retrying, launcher.Replacing:
+		case core.Ended, core.Retrying, core.Replacing:
 			if i != nil && i.def().Resident() {
 				changes = append(changes, c.releaseVolumes(i, &o.Status)...)
 			}
@@ -345,13 +346,13 @@ func (c *Core) handleOutcomes(ev Told) {
 					changes = append(changes, *failure)
 				}
 			}
-		case launcher.Kept:
+		case core.Kept:
 			changes = append(changes, c.finishDiscard(o)...)
-		case launcher.Wiped:
+		case core.Wiped:
 			c.finishDiscard(o)
 			delete(c.wiping, string(o.Task))
 			changes = append(changes, Change{Key: volumePrefix + string(o.Task)}, Change{Key: targetPrefix + string(o.Task)})
-		case launcher.Stranger:
+		case core.Stranger:
 			c.handleUnknown(&o.Status)
 		}
 	}
@@ -434,7 +435,7 @@ func distinct(changes []Change) []Change {
 	return out
 }
 
-func (c *Core) handlePlacement(i *instance, o *launcher.Outcome) {
+func (c *Core) handlePlacement(i *instance, o *core.Outcome) {
 	c.setPlace(i, o.Placed)
 	i.state = offer.Staging
 	c.noteNotResized(i, o)
@@ -540,7 +541,7 @@ func (c *Core) recordFailure(i *instance, task offer.TaskID, state offer.State, 
 	a := i.app
 	a.condition.noteFailure(c.now)
 	i.earnSuccessor() // before a kill for its health, which nobody has asked for
-	a.failure = &Failure{AppID: a.id, Host: i.at.Hostname, Message: message, State: state.String(), TaskID: cmp.Or(string(task), i.id),
+	a.failure = &marathontypes.Failure{AppID: a.id, Host: i.at.Hostname, Message: message, State: state.String(), TaskID: cmp.Or(string(task), i.id),
 		Timestamp: TimeOf(c.now), Version: i.version.at, SlaveID: string(i.at.Slave)}
 	return entry(failurePrefix+a.id, a.failure)
 }
@@ -551,7 +552,7 @@ const enforceVariable = "MARATHON_APP_ENFORCE_GROUP_ROLE"
 // Launching and the launch. It does not change the core.
 func (c *Core) Complete(t *offer.Task, secrets func(source string) ([]byte, error)) error {
 	var def, whole *spec.App // they differ in a pod
-	var at *launcher.Placed
+	var at *core.Placed
 	var ports []int
 	id := string(t.ID)
 	if c.parts[id] == nil && c.instances[id] == nil { // a later attempt on the same volumes

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -22,7 +22,7 @@ const (
 )
 
 // limitingOperators are those by which an instance keeps others away.
-var limitingOperators = []launcher.Operator{launcher.Unique, launcher.MaxPer, launcher.GroupBy}
+var limitingOperators = []core.Operator{core.Unique, core.MaxPer, core.GroupBy}
 
 // upgradeProgress is what changes when an upgrade moves on.
 type upgradeProgress struct{ waiting, old, newAvailable int }
@@ -203,13 +203,13 @@ func (c *Core) setOverlap(a *app, overlaps bool) {
 
 // declareDiscount tells the launcher which constraints ignore an instance, if that has changed.
 func (c *Core) declareDiscount(i *instance) {
-	var ops []launcher.Operator
+	var ops []core.Operator
 	switch {
 	case !i.placed():
 	case i.app.overlaps && i.class&stale != 0 && !unreachable(i.state):
 		ops = limitingOperators
-	case i.leavesItsGroup(), i.terminating && len(constrainedFields(i.app.want.def, launcher.GroupBy)) > 0:
-		ops = []launcher.Operator{launcher.GroupBy}
+	case i.leavesItsGroup(), i.terminating && len(constrainedFields(i.app.want.def, core.GroupBy)) > 0:
+		ops = []core.Operator{core.GroupBy}
 	}
 	if slices.Equal(ops, i.discounted) {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -90,7 +91,7 @@ func FuzzExpandedVariables(f *testing.F) {
 }
 
 func TestOverlap_AdviceForACommandKeepsInstancesUp(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	w.begin()
 	do("create", `{"id":"web","cmd":"old","instances":3,"constraints":[["hostname","UNIQUE"]]}`)
@@ -98,19 +99,19 @@ func TestOverlap_AdviceForACommandKeepsInstancesUp(t *testing.T) {
 	do("run", "web1 web2 web3")
 	w.pass(time.Minute)
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"healthChecks":[{"protocol":"COMMAND","command":{"value":"./check"}}]}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"healthChecks":[{"protocol":"COMMAND","command":{"value":"./check"}}]}`)})
 	w.pass(2 * time.Minute)
 	require.Equal(t, []string{"deployment-stuck"}, w.problemCodes())
 	require.Regexp(t, "cannot tell.*minimumHealthCapacity to 0.66,", w.c.problems[0].Advice)
 
-	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0.66}}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0.66}}`)})
 	require.Equal(t, 2, w.c.appOf("/web").count(available, terminating))
 }
 
 // blockUpgrade leaves the new instance of an app without a place, while the old one passes a check
 // every 5 s.
 func blockUpgrade(t *testing.T, port string, lasting time.Duration) *world {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	passChecks := func(d time.Duration) {
 		for range d / (5 * time.Second) {
@@ -124,7 +125,7 @@ func blockUpgrade(t *testing.T, port string, lasting time.Duration) *world {
 	do("run", "web1")
 	passChecks(time.Minute)
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
 	passChecks(lasting)
 	return w
 }
@@ -140,14 +141,14 @@ func TestOverlap_AdvisesStoppingFirst(t *testing.T) {
 	require.Equal(t, []string{"deployment-stuck"}, w.problemCodes())
 	require.Regexp(t, "could answer its checks.*interrupts the service.*minimumHealthCapacity to 0,", w.c.problems[0].Advice)
 
-	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0}}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0}}`)})
 	require.True(t, w.c.instances[w.id("web1")].terminating)
 }
 
 // rollBackOverBrokenRelease stops one of two instances for a release that never passes its check, and
 // then goes back. The instance that the rollback needs has no place.
 func rollBackOverBrokenRelease(t *testing.T, placement string) *world {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	w.begin()
 	do("create", `{"id":"web","cmd":"good","instances":2,`+placement+`,"healthChecks":[{"port":8080,"intervalSeconds":5}]}`)
@@ -157,14 +158,14 @@ func rollBackOverBrokenRelease(t *testing.T, placement string) *world {
 	do("well", "web1 web2")
 	w.pass(time.Minute)
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"broken","upgradeStrategy":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"cmd":"broken","upgradeStrategy":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`)})
 	do("kill-done", "web2")
 	do("place", "")
 	do("run", "web3")
 	w.pass(2 * blockedAfter)
 	require.False(t, w.c.instances[w.id("web3")].terminating, "the release may still be starting")
 
-	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"cmd":"good","upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":1}}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte(`{"cmd":"good","upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":1}}`)})
 	return w
 }
 

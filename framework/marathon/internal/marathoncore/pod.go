@@ -5,7 +5,8 @@ import (
 	"strings"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
@@ -16,7 +17,7 @@ type part struct {
 	id          string // of the task: that of the instance, and the container's name
 	of          *instance
 	def         *spec.App
-	at          launcher.Placed
+	at          core.Placed
 	ports       []int
 	state       offer.State
 	slaveHealth *bool // its health
@@ -73,12 +74,12 @@ func (c *Core) launchPod(i *instance) {
 			p.deferred = p != lead
 		}
 		t := c.partTask(lead)
-		t.Retry = &launcher.Retry{Losses: launcher.Never}
+		t.Retry = &core.Retry{Losses: core.Never}
 		i.bindVolumes(&t)
 		c.effect(Launch{t})
 		return
 	}
-	g := launcher.Group{ID: i.id, Retry: &launcher.Retry{Losses: launcher.Never}, Priority: i.def().Priority, Preempt: i.def().Preempt}
+	g := core.Group{ID: i.id, Retry: &core.Retry{Losses: core.Never}, Priority: i.def().Priority, Preempt: i.def().Preempt}
 	for _, p := range i.parts {
 		t := c.partTask(p)
 		t.Priority, t.Preempt = 0, false // the group has them
@@ -101,8 +102,8 @@ func (c *Core) launchDeferred(lead *part) {
 		if p.deferred && p.ended == nil {
 			p.deferred = false
 			t := c.partTask(p)
-			t.Retry, t.Attempts = &launcher.Retry{Losses: launcher.Never}, lead.at.Attempt-1
-			t.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: lead.at.Hostname}}
+			t.Retry, t.Attempts = &core.Retry{Losses: core.Never}, lead.at.Attempt-1
+			t.Constraints = []core.Constraint{{Field: core.FieldHostname, Op: core.Is, Value: lead.at.Hostname}}
 			c.effect(Launch{t})
 		}
 	}
@@ -119,7 +120,7 @@ func (c *Core) killPart(p *part) {
 	}
 }
 
-func (c *Core) partTask(p *part) launcher.Task {
+func (c *Core) partTask(p *part) core.Task {
 	t := p.def.Task(p.id, nil)
 	t.Retry, t.Set, t.Role, t.AcceptedRoles = nil, p.of.id, p.of.def().Role, p.of.def().AcceptedResourceRoles
 	t.Constraints = p.of.def().Rules()
@@ -127,7 +128,7 @@ func (c *Core) partTask(p *part) launcher.Task {
 	if p == p.of.lead() {
 		t.Set = p.of.app.id // it stands for the instance in constraints
 	} else {
-		t.Constraints = append(t.Constraints, launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
+		t.Constraints = append(t.Constraints, core.Constraint{Field: core.FieldHostname, Op: core.Cluster})
 	}
 	t.Task.Budget, t.Task.Gang = p.of.budget(), p.of.id
 	return t
@@ -135,10 +136,10 @@ func (c *Core) partTask(p *part) launcher.Task {
 
 // handlePartOutcome applies an outcome to a container and returns the changes to store. The
 // instance ends with its last container.
-func (c *Core) handlePartOutcome(p *part, o *launcher.Outcome) (changes []Change) {
+func (c *Core) handlePartOutcome(p *part, o *core.Outcome) (changes []Change) {
 	i := p.of
 	switch o.Kind {
-	case launcher.Launching:
+	case core.Launching:
 		p.at, p.ports = o.Placed, p.def.Ports(o.Placed.Ports)
 		if i.placedParts() == len(i.parts) {
 			c.setPlace(i, o.Placed)
@@ -154,7 +155,7 @@ func (c *Core) handlePartOutcome(p *part, o *launcher.Outcome) (changes []Change
 			return []Change{i.entry(), {Key: volumePrefix + p.id}}
 		}
 		return []Change{i.entry()}
-	case launcher.Changed, launcher.Returned:
+	case core.Changed, core.Returned:
 		p.state = o.Status.State
 		p.ran = p.ran || p.state == offer.Running
 		if o.Status.Healthy != nil {
@@ -167,7 +168,7 @@ func (c *Core) handlePartOutcome(p *part, o *launcher.Outcome) (changes []Change
 			}
 			return changes
 		}
-	case launcher.Ended, launcher.Retrying, launcher.Replacing:
+	case core.Ended, core.Retrying, core.Replacing:
 		p.state = o.Status.State
 	default:
 		return nil
@@ -246,12 +247,12 @@ func (c *Core) editPod(h *change) *spec.Error {
 	r, f := &h.ask.Request, h.draft
 	before := c.latest(r.ID).def
 	switch isPod := before != nil && before.Pod != nil; {
-	case r.Do == DeletePod && !isPod:
+	case r.Do == marathontypes.DeletePod && !isPod:
 		return Errorf(404, "Pod '%s' does not exist", r.ID)
-	case r.Do == PutPod && before != nil && !isPod:
+	case r.Do == marathontypes.PutPod && before != nil && !isPod:
 		return spec.Invalid("/id", "is %s, must not be that of an app", r.ID)
 	}
-	if r.Do == DeletePod {
+	if r.Do == marathontypes.DeletePod {
 		f.set(r.ID, nil)
 		return nil
 	}
@@ -262,7 +263,7 @@ func (c *Core) editPod(h *change) *spec.Error {
 	if r.KeepScale {
 		return c.rollBackPod(h, def)
 	}
-	if r.Do == CreatePod && c.latest(def.ID).def != nil {
+	if r.Do == marathontypes.CreatePod && c.latest(def.ID).def != nil {
 		return h.exists("Pod \"%s\" already exists", def.ID)
 	}
 	f.set(def.ID, def)

@@ -1,6 +1,7 @@
 package marathoncore
 
 import (
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -41,9 +42,9 @@ type killedTask struct {
 		StartedAt   spec.Time     `json:"startedAt"`
 		Condition   conditionName `json:"condition"`
 		NetworkInfo struct {
-			HostName    string      `json:"hostName"`
-			HostPorts   []int       `json:"hostPorts"`
-			IPAddresses []IPAddress `json:"ipAddresses"`
+			HostName    string                    `json:"hostName"`
+			HostPorts   []int                     `json:"hostPorts"`
+			IPAddresses []marathontypes.IPAddress `json:"ipAddresses"`
 		} `json:"networkInfo"`
 	} `json:"status"`
 }

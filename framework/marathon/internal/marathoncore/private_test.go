@@ -9,20 +9,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 // putApp replaces an app as a whole, as meros apply does, while slaves serve names.
-func (w *world) putApp(tenant *Tenant, id, fields string) string {
-	return w.request(Request{Do: Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: fmt.Appendf(nil, `{"cmd":"serve",%s}`, fields)})
+func (w *world) putApp(tenant *marathontypes.Tenant, id, fields string) string {
+	return w.request(marathontypes.Request{Do: marathontypes.Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: fmt.Appendf(nil, `{"cmd":"serve",%s}`, fields)})
 }
 
 // completed returns the task of an app's newest definition.
 func (w *world) completed(id string) offer.Task { return w.c.latest(id).def.FinishedTasks()[0] }
 
 func privateWorld(t *testing.T) *world {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"apps"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"apps"}})
 	w.begin()
 	return w
 }
@@ -53,7 +54,7 @@ func TestPrivate_AnOpenedAppGetsAFreePort(t *testing.T) {
 }
 
 func TestPrivate_Refusals(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
 	for fields, want := range map[string]string{
 		`"access":"friends"`: "must be anyone, cluster or tenant",
@@ -84,7 +85,7 @@ func TestPrivate_TenantsDefault(t *testing.T) {
 	require.Equal(t, offer.AccessAnyone, access("/t/open", `"access":"anyone"`))
 	require.Equal(t, offer.AccessDefault, access("/t/worker", `"portDefinitions":[]`))
 
-	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(podWithServicePort)}), "launch ")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.CreatePod, Tenant: tenant, Body: []byte(podWithServicePort)}), "launch ")
 	d := w.c.latest("/p").def.FinishedTasks()[1].Discovery
 	require.Equal(t, "tenant 10000 0", fmt.Sprint(d.Access, " ", d.Ports[1].VirtualPort, d.Ports[1].ServicePort))
 }
@@ -94,7 +95,7 @@ func TestPrivate_ACommandThatUsesTheDefaultPortServes(t *testing.T) {
 	w := privateWorld(t)
 	tenant := tenantWith(1024, 100)
 	put := func(id, fields string) string {
-		return w.request(Request{Do: Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: []byte("{" + fields + "}")})
+		return w.request(marathontypes.Request{Do: marathontypes.Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: []byte("{" + fields + "}")})
 	}
 	require.Contains(t, put("/t/old", `"cmd":"serve $PORT0"`), "launch ")
 
@@ -117,7 +118,7 @@ func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
 	tenant.NeedsAccess = true
 	require.Contains(t, w.putApp(tenant, "/t/new", port), refusal)
 	const pod = `{"id":"/t/p","containers":[{"name":"web","exec":{"command":{"shell":"serve"}},"endpoints":[{"name":"http","hostPort":0}]}]}`
-	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(pod)}), refusal)
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.CreatePod, Tenant: tenant, Body: []byte(pod)}), refusal)
 	require.Contains(t, w.putApp(tenant, "/t/old", port+`,"mem":64`), "launch ")
 	require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
 	require.Contains(t, w.putApp(tenant, "/t/worker", port), refusal, "it begins to serve")
@@ -156,7 +157,9 @@ func TestPrivate_ARollbackOpensNothing(t *testing.T) {
 		w.putApp(nil, "/db", `"access":"cluster"`)
 		return w, back
 	}
-	cancel := func(w *world) { w.request(Request{Do: Cancel, ID: w.c.Deployments()[0].ID}) }
+	cancel := func(w *world) {
+		w.request(marathontypes.Request{Do: marathontypes.Cancel, ID: w.c.Deployments()[0].ID})
+	}
 
 	t.Run("Finished", func(t *testing.T) {
 		w, back := closing(t)
@@ -164,11 +167,11 @@ func TestPrivate_ARollbackOpensNothing(t *testing.T) {
 		w.pass(time.Hour)
 		w.status(w.id("db1"), offer.Killed)
 		require.Empty(t, w.c.Deployments())
-		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Body: back}), refusal)
-		require.Contains(t, w.request(Request{Do: PutGroup, ID: "/", Body: back}), refusal)
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Body: back}), refusal)
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.PutGroup, ID: "/", Body: back}), refusal)
 
 		w.putApp(nil, "/db", `"mem":64`)
-		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Force: true, Body: back}), refusal)
 		cancel(w)
 		require.Equal(t, offer.AccessCluster, w.c.latest("/db").def.Access)
 	})
@@ -177,11 +180,13 @@ func TestPrivate_ARollbackOpensNothing(t *testing.T) {
 		w.putApp(nil, "/db", `"instances":0`)
 		w.putApp(nil, "/db", `"instances":1`)
 		w.putApp(nil, "/db", `"mem":64`)
-		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+		require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Force: true, Body: back}), refusal)
 	})
 	for name, backOut := range map[string]func(w *world, back []byte){
-		"Cancel":   func(w *world, _ []byte) { cancel(w) },
-		"Rollback": func(w *world, back []byte) { w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}) },
+		"Cancel": func(w *world, _ []byte) { cancel(w) },
+		"Rollback": func(w *world, back []byte) {
+			w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/db", Force: true, Body: back})
+		},
 		"SecondTry": func(w *world, _ []byte) {
 			w.putApp(nil, "/db", `"mem":64`)
 			cancel(w)
@@ -203,7 +208,7 @@ func TestPrivate_TheSlaveChecksReadiness(t *testing.T) {
 	available := func(status int) int {
 		id := offer.TaskID(w.id("web1"))
 		result := &offer.CheckResult{Kind: offer.CheckHTTP, Known: true, Status: status}
-		w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Check: result}})
+		w.tell(core.Outcome{Kind: core.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Check: result}})
 		w.pass(time.Minute)
 		require.Empty(t, w.probes)
 		app, _ := w.c.App("/web", false)
@@ -240,18 +245,18 @@ func TestServiceName_OneAppHasIt(t *testing.T) {
 	w := privateWorld(t)
 	const refusal = "must not have the same service name as /"
 	both := `[{"id":"/shop/db","cmd":"serve"},{"id":"/db.shop","cmd":"serve"}]`
-	require.Contains(t, w.request(Request{Do: PutAll, CheckServices: true, Body: []byte(both)}), refusal)
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.PutAll, CheckServices: true, Body: []byte(both)}), refusal)
 	w.putApp(nil, "/shop/db", `"instances":0`)
 	require.Contains(t, w.putApp(nil, "/db.shop", `"instances":0`), refusal+"shop/db: db.shop.meros")
 
 	// A pair from before keeps running, can be changed, and is a problem.
-	w.request(Request{Do: Create, Body: []byte(`{"id":"/db.shop","cmd":"serve","instances":0}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"/db.shop","cmd":"serve","instances":0}`)})
 	w.begin()
 	require.NotContains(t, w.putApp(nil, "/db.shop", `"instances":0,"mem":64`), refusal)
 	w.pass(problemInterval)
 	require.Len(t, w.c.problems, 2)
 	require.Equal(t, "service-name-shared", w.c.problems[0].Code)
-	w.request(Request{Do: Delete, ID: "/db.shop", Force: true})
+	w.request(marathontypes.Request{Do: marathontypes.Delete, ID: "/db.shop", Force: true})
 	w.pass(problemInterval)
 	require.Empty(t, w.c.problems)
 }
@@ -265,8 +270,8 @@ func TestPrivate_ATenantsAppWithoutAPortIsNotPublished(t *testing.T) {
 		require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
 		return w
 	}
-	patch := func(w *world, by *Tenant, body string) string {
-		return w.request(Request{Do: Put, ID: "/t/worker", Force: true, CheckServices: true, Tenant: by, Body: []byte(body)})
+	patch := func(w *world, by *marathontypes.Tenant, body string) string {
+		return w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/t/worker", Force: true, CheckServices: true, Tenant: by, Body: []byte(body)})
 	}
 	servicePort := func(w *world, id string) int { return int(w.completed(id).Discovery.Ports[0].ServicePort) }
 
@@ -295,7 +300,7 @@ func TestPrivate_ATenantsAppWithoutAPortIsNotPublished(t *testing.T) {
 		"GetThenPut": func(w *world) {
 			shown, _ := w.c.App("/t/worker", false)
 			body := bytes.Replace(entry("", shown).Value, []byte(`"mem":128`), []byte(`"mem":64`), 1)
-			require.Contains(w.t, w.request(Request{Do: Put, ID: "/t/worker", Force: true, Replace: true, Tenant: tenant, Body: body}), "launch ")
+			require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/t/worker", Force: true, Replace: true, Tenant: tenant, Body: body}), "launch ")
 		},
 		"PortRemovedAndBack": func(w *world) {
 			patch(w, tenant, `{"portDefinitions":[]}`)

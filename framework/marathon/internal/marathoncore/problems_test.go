@@ -8,23 +8,24 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestProblems_TenantsTakeTurns(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "a"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "a"}})
 	w.begin()
 	for n := range offer.MaxProblems + 10 { // one tenant, although each app has a group of its own
-		w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"/a%d/web","role":"a","cmd":"x"}`, n)})
+		w.request(marathontypes.Request{Do: marathontypes.Create, Body: fmt.Appendf(nil, `{"id":"/a%d/web","role":"a","cmd":"x"}`, n)})
 	}
-	w.request(Request{Do: Create, Body: []byte(`{"id":"/b/web","cmd":"x"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"/b/web","cmd":"x"}`)})
 	w.pass(time.Minute)
 	require.Len(t, w.c.problems, offer.MaxProblems)
 	require.Equal(t, "/b/web", w.c.problems[1].Subject)
 }
 
 func TestProblems_ARestoreIsNoOutage(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	after := func(d time.Duration) (list []string) {
 		w.pass(d)
@@ -58,7 +59,7 @@ func TestProblems_ARestoreIsNoOutage(t *testing.T) {
 }
 
 func TestProblems_AdviceForLackOfRoom(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	advice := func(code string) string {
 		w.pass(2 * time.Minute)
@@ -73,14 +74,14 @@ func TestProblems_AdviceForLackOfRoom(t *testing.T) {
 	do("run", "web1")
 	w.pass(time.Minute)
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
 	require.Contains(t, advice("deployment-stuck"), "lower minimumHealthCapacity")
 	do("place", "")
 	require.Contains(t, advice("deployment-stuck"), "Correct the new version")
 }
 
 func TestProblems_AnAppLacksInstancesOnHold(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	shortageAfter := func(d time.Duration) string {
 		w.pass(d)
@@ -108,7 +109,7 @@ func TestProblems_AnAppLacksInstancesOnHold(t *testing.T) {
 }
 
 func TestProblems_ASlowStartIsANoticeWithinItsGrace(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
 	after := func(d time.Duration) (list []string) {
 		w.pass(d)
@@ -123,7 +124,7 @@ func TestProblems_ASlowStartIsANoticeWithinItsGrace(t *testing.T) {
 	do("place", "")
 	do("run", "web1")
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{` + check + `}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{` + check + `}`)})
 	do("create", `{"id":"new","cmd":"slow",`+check+`}`)
 	do("place", "")
 	do("run", "web2 new1")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -55,7 +56,7 @@ type fleet struct {
 func newFleet(t *testing.T, seed uint64) *fleet {
 	f := &fleet{rnd: rand.New(rand.NewPCG(seed, 1)), tasks: map[string]*task{}, needed: map[string]int{}, volumes: map[string]string{}, dropped: map[string]bool{}}
 	f.whole = map[string]spec.Time{}
-	f.world = newWorld(t, Config{Seed: seed, MaxVersions: 1 + f.rnd.IntN(4), Work: 1 + f.rnd.IntN(10), Roles: []string{"db"}})
+	f.world = newWorld(t, marathontypes.Config{Seed: seed, MaxVersions: 1 + f.rnd.IntN(4), Work: 1 + f.rnd.IntN(10), Roles: []string{"db"}})
 	f.strategy = spec.UpgradeStrategy{MinimumHealthCapacity: float64(f.rnd.IntN(11)) / 10, MaximumOverCapacity: float64(f.rnd.IntN(11)) / 10}
 	f.away = []any{"disabled", spec.Unreachable{}, spec.Unreachable{InactiveAfterSeconds: 5, ExpungeAfterSeconds: 60}}[f.rnd.IntN(3)]
 	f.kills = []string{spec.OldestFirst, spec.YoungestFirst}[f.rnd.IntN(2)]
@@ -81,9 +82,9 @@ func (f *fleet) put(cmd string, n map[string]int) {
 				"scheduling": map[string]any{"upgrade": f.strategy, "unreachableStrategy": f.away, "killSelection": f.kills},
 				"containers": json.RawMessage(fmt.Sprintf(`[{"name":"x","exec":{"command":{"shell":%q}}},{"name":"y","exec":{"command":{"shell":"help"}}}]`, cmd))})
 			require.NoError(f.t, err)
-			r := Request{Do: PutPod, ID: id, Body: b, Force: true}
+			r := marathontypes.Request{Do: marathontypes.PutPod, ID: id, Body: b, Force: true}
 			if f.c.latest(id).def == nil {
-				r = Request{Do: CreatePod, Body: b, Force: true}
+				r = marathontypes.Request{Do: marathontypes.CreatePod, Body: b, Force: true}
 			}
 			f.request(r)
 			f.look()
@@ -104,7 +105,7 @@ func (f *fleet) put(cmd string, n map[string]int) {
 	}
 	b, err := json.Marshal(all)
 	require.NoError(f.t, err)
-	f.request(Request{Do: PutAll, Body: b, Force: true})
+	f.request(marathontypes.Request{Do: marathontypes.PutAll, Body: b, Force: true})
 	f.look()
 }
 
@@ -346,7 +347,7 @@ func (f *fleet) startRevivedApps() {
 			}
 			for _, action := range []string{"hold", "delete"} {
 				body := fmt.Sprintf(`{"action":%q,"id":%q,"token":"operator","stop":true,"gone":true}`, action, h.ID)
-				f.request(Request{Do: ChangeVolumes, ID: a.id, Body: []byte(body)})
+				f.request(marathontypes.Request{Do: marathontypes.ChangeVolumes, ID: a.id, Body: []byte(body)})
 				f.look()
 			}
 		}
@@ -400,7 +401,7 @@ func (f *fleet) change(cmd string) {
 				f.needed[id] = min(f.needed[id], f.least(to.def.Instances))
 			}
 		}
-		f.request(Request{Do: Cancel, ID: d.ID, Force: what == 0})
+		f.request(marathontypes.Request{Do: marathontypes.Cancel, ID: d.ID, Force: what == 0})
 	case what == 0 && len(f.c.instances) > 0:
 		id := sortedKeys(f.c.instances)[0]
 		if t := f.tasks[id]; t != nil {
@@ -410,11 +411,11 @@ func (f *fleet) change(cmd string) {
 		if f.needed[app]--; f.forced { // those that are old are replaced, too
 			f.needed[app] = min(f.needed[app], f.least(f.wants(app)-1))
 		}
-		f.request(Request{Do: KillInstances, Instances: []string{id}, Scale: f.rnd.IntN(2) == 0, Force: true})
+		f.request(marathontypes.Request{Do: marathontypes.KillInstances, Instances: []string{id}, Scale: f.rnd.IntN(2) == 0, Force: true})
 	case what == 1:
 		id := sortedKeys(some)[0]
 		f.needed[id], f.dropped[id] = 0, true
-		f.request(Request{Do: map[bool]Verb{false: Delete, true: DeletePod}[f.pods], ID: id, Force: true})
+		f.request(marathontypes.Request{Do: map[bool]marathontypes.Verb{false: marathontypes.Delete, true: marathontypes.DeletePod}[f.pods], ID: id, Force: true})
 	case what < 5 && f.settled() && !f.forced && !f.pods: // only numbers change
 		id := sortedKeys(some)[0]
 		if f.wants(id) == 0 {
@@ -509,22 +510,22 @@ func TestBoundsAreThoseOfTheFormulas(t *testing.T) {
 }
 
 func TestAFullHistoryForgetsWhatNobodyNeeds(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1, MaxVersions: 3})
+	w := newWorld(t, marathontypes.Config{Seed: 1, MaxVersions: 3})
 	w.begin()
-	ask := func(r Request) {
+	ask := func(r marathontypes.Request) {
 		w.ask++
 		w.step(Asked{Ask: w.ask, Request: r})
 	}
-	ask(Request{Do: Create, Body: []byte(`{"id":"gone","cmd":"x","instances":0}`)})
-	ask(Request{Do: Delete, ID: "/gone"})
-	ask(Request{Do: CreateGroup, Body: []byte(`{"id":"/left"}`)})
-	ask(Request{Do: DeleteGroup, ID: "/left"})
-	ask(Request{Do: Create, Body: []byte(`{"id":"web","cmd":"x"}`)})
+	ask(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"gone","cmd":"x","instances":0}`)})
+	ask(marathontypes.Request{Do: marathontypes.Delete, ID: "/gone"})
+	ask(marathontypes.Request{Do: marathontypes.CreateGroup, Body: []byte(`{"id":"/left"}`)})
+	ask(marathontypes.Request{Do: marathontypes.DeleteGroup, ID: "/left"})
+	ask(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"web","cmd":"x"}`)})
 	w.place(1)
 	w.status(w.id("web1"), offer.Running)
 	for n := range 10 {
-		ask(Request{Do: Put, ID: "/web", Body: fmt.Appendf(nil, `{"backoffSeconds":%d}`, n), Force: true})
-		ask(Request{Do: PutGroup, ID: "/shop", Body: []byte(`{"dependencies":[]}`)})
+		ask(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: fmt.Appendf(nil, `{"backoffSeconds":%d}`, n), Force: true})
+		ask(marathontypes.Request{Do: marathontypes.PutGroup, ID: "/shop", Body: []byte(`{"dependencies":[]}`)})
 	}
 	require.Len(t, w.c.Versions("/web"), 4, "three, and that of the instance that runs")
 	keys := sortedKeys(w.store)

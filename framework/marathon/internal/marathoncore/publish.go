@@ -3,6 +3,7 @@ package marathoncore
 import (
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -107,9 +108,9 @@ func (c *Core) affectedGroup(d *deployment, at func(id string) spec.Time) any {
 
 func (c *Core) publishStep(kind string, d *deployment) {
 	plan := c.plan(d)
-	var now []Action
+	var now []marathontypes.Action
 	if d.Step >= 1 && d.Step <= len(d.Steps) {
-		now = plan["steps"].([]Step)[d.Step-1].Actions
+		now = plan["steps"].([]marathontypes.Step)[d.Step-1].Actions
 	}
 	c.publish(kind, fields{"plan": plan, "currentStep": fields{"actions": nonNil(now)}})
 }
@@ -118,8 +119,8 @@ func (c *Core) publishStep(kind string, d *deployment) {
 func (c *Core) publishRequest(h *change) {
 	r := &h.ask.Request
 	switch r.Do {
-	case CreatePod, PutPod, DeletePod:
-		kind := map[Verb]string{CreatePod: "pod_created_event", PutPod: "pod_updated_event", DeletePod: "pod_deleted_event"}[r.Do]
+	case marathontypes.CreatePod, marathontypes.PutPod, marathontypes.DeletePod:
+		kind := map[marathontypes.Verb]string{marathontypes.CreatePod: "pod_created_event", marathontypes.PutPod: "pod_updated_event", marathontypes.DeletePod: "pod_deleted_event"}[r.Do]
 		c.publish(kind, fields{"clientIp": r.Client, "uri": r.URI})
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -86,12 +86,12 @@ func (c *Core) reviewReach() []offer.Problem {
 // CutOffProbes returns a health check for each connected slave that this scheduler cannot reach. A
 // standby that reaches one should take over. There are none while a takeover would interrupt the copy
 // of a volume.
-func (c *Core) CutOffProbes() (probes []core.Probe) {
+func (c *Core) CutOffProbes() (probes []marathontypes.Probe) {
 	if len(c.holds) > 0 {
 		return nil
 	}
 	for _, s := range c.cutOffSlaves() {
-		probes = append(probes, core.Probe(s.instance.healthProbe(s.check)))
+		probes = append(probes, marathontypes.Probe(s.instance.healthProbe(s.check)))
 	}
 	return probes
 }

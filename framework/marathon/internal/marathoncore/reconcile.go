@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -90,10 +90,10 @@ func (c *Core) chooseVictims(a *app, n int, may func(*instance) bool) []*instanc
 		return -d
 	})
 	if a.mode != restarting && def != nil && n < len(all) {
-		return mostCrowded(all, n, constrainedFields(def, launcher.GroupBy))
+		return mostCrowded(all, n, constrainedFields(def, core.GroupBy))
 	}
 	if a.zones.rules != nil && !a.overlaps && n < len(all) {
-		return spareThinGroups(all, n, constrainedFields(a.want.def, launcher.GroupBy))
+		return spareThinGroups(all, n, constrainedFields(a.want.def, core.GroupBy))
 	}
 	return all[:min(n, len(all))]
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -117,7 +118,7 @@ func TestRejected_NoGoodVersionIsARefusal(t *testing.T) {
 	require.Equal(t, "2 bad", w.definition(), "the automatic rollback neither chooses good nor deletes the app")
 
 	w.force(`"cmd":"fix"`)
-	require.Contains(t, w.request(Request{Do: Cancel, ID: w.c.deployments[0].ID}), "answer 409")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Cancel, ID: w.c.deployments[0].ID}), "answer 409")
 	require.Equal(t, "2 fix", w.definition())
 }
 
@@ -227,14 +228,14 @@ func TestRejected_AFailingRollbackToWhatLastServedGoesOn(t *testing.T) {
 func TestRejected_AFailingRollbackOfAPod(t *testing.T) {
 	const pod = `{"id":"/web","scheduling":{"upgrade":{"rollbackAfterSeconds":30}},"containers":[{"name":"c","exec":{"command":{"shell":%q}}}]}`
 	w := privateWorld(t)
-	w.request(Request{Do: PutPod, ID: "/web", Body: fmt.Appendf(nil, pod, "good")})
+	w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/web", Body: fmt.Appendf(nil, pod, "good")})
 	w.play("place; run web1/c")
 	good := entry("", w.c.latest("/web").def.Pod).Value
-	w.request(Request{Do: PutPod, ID: "/web", Body: fmt.Appendf(nil, pod, "new")})
+	w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/web", Body: fmt.Appendf(nil, pod, "new")})
 	w.play("place; run web2/c; kill-done web1/c")
 	served := w.c.latest("/web")
 
-	w.request(Request{Do: PutPod, ID: "/web", KeepScale: true, Body: good})
+	w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/web", KeepScale: true, Body: good})
 	w.play("place; end web3/c web2/c")
 	require.Equal(t, []spec.Time{served.at}, w.c.GoodVersions("/web"))
 	w.play("pass 31s")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -14,7 +15,7 @@ import (
 // hotfix still passes, and the other apps stay behind.
 func (c *Core) maySplit(h *change) bool {
 	r := &h.ask.Request
-	return r.Force && r.Do != Cancel && c.checkDeployments(h) == nil
+	return r.Force && r.Do != marathontypes.Cancel && c.checkDeployments(h) == nil
 }
 
 // A neighborhood has the apps that dependencies tie to some others. It looks both before and after a

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 // shop has /web, which depends on /api and /auth, and the unrelated /mail.
@@ -14,7 +16,7 @@ const shop = `[{"id":"/api","cmd":%q},{"id":"/auth","cmd":%q},{"id":"/web","cmd"
 
 // releaseShop forces the commands of /api, /auth, /web and /mail.
 func (w *world) releaseShop(commands ...any) {
-	require.Contains(w.t, w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, shop, commands...)}), "answer: done")
+	require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.PutAll, Force: true, Body: fmt.Appendf(nil, shop, commands...)}), "answer: done")
 }
 
 func shopWorld(t *testing.T) *world {
@@ -71,14 +73,14 @@ func TestForce_TheRemainderHasOnlyUnfinishedApps(t *testing.T) {
 	w := shopWorld(t)
 	w.releaseShop("v2", "v2", "v2", "v2")
 	w.play("place; run mail2; kill-done mail1")
-	w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"hotfix"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"hotfix"}`)})
 	require.Equal(t, []string{"/auth", "/api"}, w.deploying(), "/mail is done, and /web stays behind")
 }
 
 func TestForce_TheRemainderKeepsItsOrder(t *testing.T) {
 	w := shopWorld(t)
 	w.releaseShop("v2", "v1", "v2", "v2")
-	w.request(Request{Do: Delete, ID: "/mail", Force: true})
+	w.request(marathontypes.Request{Do: marathontypes.Delete, ID: "/mail", Force: true})
 	w.play("kill-done mail1; place")
 	require.Equal(t, []string{"/api /web"}, w.deploying())
 	require.Empty(t, w.staying("v2"))
@@ -90,7 +92,7 @@ func TestForce_TheRemainderKeepsItsOrder(t *testing.T) {
 func TestForce_DeletingADependencyReleasesNothing(t *testing.T) {
 	w := shopWorld(t)
 	w.releaseShop("broken", "v1", "v2", "v1")
-	w.request(Request{Do: Delete, ID: "/api", Force: true})
+	w.request(marathontypes.Request{Do: marathontypes.Delete, ID: "/api", Force: true})
 	require.Equal(t, []string{"/api"}, w.deploying())
 	require.Empty(t, w.staying("v2"))
 }
@@ -117,9 +119,9 @@ func TestForce_TheRemainderKeepsItsOrderAfterAFailover(t *testing.T) {
 	for name, first := range map[string]string{"Changed": db + "," + api, "Created": db} {
 		t.Run(name, func(t *testing.T) {
 			w := privateWorld(t)
-			w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, "["+first+"]", "v1")})
+			w.request(marathontypes.Request{Do: marathontypes.PutAll, Force: true, Body: fmt.Appendf(nil, "["+first+"]", "v1")})
 			w.play("place; run db1; place; run api1")
-			w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, "["+db+","+api+","+web+"]", "v2")})
+			w.request(marathontypes.Request{Do: marathontypes.PutAll, Force: true, Body: fmt.Appendf(nil, "["+db+","+api+","+web+"]", "v2")})
 			w.force(`"cmd":"hotfix"`)
 			wanted := w.c.appOf("/api").want.at
 
@@ -134,9 +136,9 @@ func TestForce_TheRemaindersRollbackKeepsOtherGroups(t *testing.T) {
 	const root = `{"id":"/","apps":[{"id":"/db","cmd":"v1"},{"id":"/mail","cmd":%[1]q}],
 		"groups":[{"id":"/shop","dependencies":[%[2]s],"apps":[{"id":"/shop/web","cmd":%[1]q}]}]}`
 	w := privateWorld(t)
-	w.request(Request{Do: PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v1", "")})
+	w.request(marathontypes.Request{Do: marathontypes.PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v1", "")})
 	w.play("place; run db1 mail1 shop_web1")
-	w.request(Request{Do: PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v2", `"/db"`)})
+	w.request(marathontypes.Request{Do: marathontypes.PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v2", `"/db"`)})
 	w.putApp(nil, "/shop/web", `"instances":1`)
 	require.Equal(t, []string{"/mail", "/shop/web"}, w.deploying())
 
@@ -159,7 +161,7 @@ func TestForce_NoRemainderIfTheCommitFails(t *testing.T) {
 	w := shopWorld(t)
 	w.releaseShop("v2", "v1", "v1", "v2")
 	w.play("store broken")
-	require.Contains(t, w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"hotfix"}`)}), "answer 503")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Force: true, Body: []byte(`{"cmd":"hotfix"}`)}), "answer 503")
 	require.Equal(t, []string{"/api /mail"}, w.deploying())
 }
 

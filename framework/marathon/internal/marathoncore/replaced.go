@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -49,10 +49,10 @@ func (c *Core) markReplaced(i *instance) {
 // constrainedAcrossHosts reports whether an instance can keep others off more hosts than its own, as
 // with rack:UNIQUE.
 func (a *app) constrainedAcrossHosts() bool {
-	return a.want.def != nil && slices.ContainsFunc(a.want.def.Rules(), func(k launcher.Constraint) bool {
-		counts := k.Op == launcher.Unique || k.Op == launcher.MaxPer
-		byHost := k.Field == "hostname" || k.Field == launcher.FieldHostname
-		return counts && !byHost || k.Op == launcher.GroupBy || k.Op == launcher.Cluster && k.Value == ""
+	return a.want.def != nil && slices.ContainsFunc(a.want.def.Rules(), func(k core.Constraint) bool {
+		counts := k.Op == core.Unique || k.Op == core.MaxPer
+		byHost := k.Field == "hostname" || k.Field == core.FieldHostname
+		return counts && !byHost || k.Op == core.GroupBy || k.Op == core.Cluster && k.Value == ""
 	})
 }
 

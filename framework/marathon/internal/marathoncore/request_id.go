@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
@@ -15,10 +16,10 @@ import (
 // because the result would name something else: /tenants/.. would be the root.
 func (c *Core) resolveID(h *change) *spec.Error {
 	r := &h.ask.Request
-	if r.ID == "" && r.Do == DeleteGroup {
+	if r.ID == "" && r.Do == marathontypes.DeleteGroup {
 		return spec.Invalid("/id", "is empty, must name the group to delete")
 	}
-	if r.ID == "" || r.Do == Cancel {
+	if r.ID == "" || r.Do == marathontypes.Cancel {
 		return nil
 	}
 
@@ -42,9 +43,9 @@ func (c *Core) resolveID(h *change) *spec.Error {
 }
 
 // namesStored reports whether a request is about something that was accepted under other rules.
-func (c *Core) namesStored(r *Request) bool {
+func (c *Core) namesStored(r *marathontypes.Request) bool {
 	switch r.Do {
-	case CreateGroup, PutGroup, PatchGroup, DeleteGroup: // /tenants/ would select all of /tenants
+	case marathontypes.CreateGroup, marathontypes.PutGroup, marathontypes.PatchGroup, marathontypes.DeleteGroup: // /tenants/ would select all of /tenants
 		return !strings.HasSuffix(r.ID, "/") && c.isGroup(nil, r.ID)
 	}
 	return c.latest(r.ID).def != nil

@@ -7,7 +7,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -27,7 +28,7 @@ func TestCopy_AnnouncesTheOriginalsInstancesAndNeverProbesThem(t *testing.T) {
 	do("restore", "", datadriven.CmdArg{Key: "hold"})
 	w.pass(time.Minute)
 	id := offer.TaskID(w.id("web1"))
-	w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Unknown}})
+	w.tell(core.Outcome{Kind: core.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Unknown}})
 	w.pass(time.Minute)
 	require.Contains(t, do("announced", ""), "will replace 1 instance that no slave has reported")
 	do("resume", "")
@@ -56,7 +57,7 @@ func TestHold_AnnouncesWhatADeploymentWillEnd(t *testing.T) {
 			w := privateWorld(t)
 			apply := func(api, web string) {
 				body := `[{"id":"/api"` + api + `},{"id":"/web"` + web + `}]`
-				require.Contains(t, w.request(Request{Do: PutAll, Body: []byte(body)}), "answer: done")
+				require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.PutAll, Body: []byte(body)}), "answer: done")
 			}
 			apply(`,"cmd":"v1","instances":2,"healthChecks":[{}]`, `,"cmd":"v1","instances":2,"dependencies":["/api"]`)
 			w.play("place; run api1 api2")

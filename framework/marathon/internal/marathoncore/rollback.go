@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -75,7 +76,7 @@ func (c *Core) rollBackStalled(a *app) {
 		missed = a.missedTrial()
 	}
 	reason := fmt.Sprintf("it was rolled back: no new instance of %s %s", a.id, missed)
-	c.handleRequest(Asked{Request: Request{Do: Cancel, ID: a.deployment.ID}, reason: reason})
+	c.handleRequest(Asked{Request: marathontypes.Request{Do: marathontypes.Cancel, ID: a.deployment.ID}, reason: reason})
 }
 
 // rollsBack reports whether an app is returning to an earlier configuration, on request or after a

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 const dataVolume = `,"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10}}]}`
@@ -19,7 +21,7 @@ func (w *world) definition() string {
 // rollBack returns /web to its last available version.
 func (w *world) rollBack(keepScale bool) {
 	body := fmt.Appendf(nil, `{"version":%q}`, w.c.AvailableVersions("/web")[0])
-	require.Contains(w.t, w.request(Request{Do: Put, ID: "/web", Force: true, KeepScale: keepScale, Body: body}), "answer: done")
+	require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, KeepScale: keepScale, Body: body}), "answer: done")
 }
 
 func TestRollback_NumberOfInstances(t *testing.T) {
@@ -75,7 +77,7 @@ func TestRollback_OfAPod(t *testing.T) {
 	status, _ := w.c.Pod("/web")
 	require.True(t, status.Instances[0].Outdated)
 
-	w.request(Request{Do: PutPod, ID: "/web", Force: true, KeepScale: true, Body: good})
+	w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/web", Force: true, KeepScale: true, Body: good})
 	status, _ = w.c.Pod("/web")
 	require.Equal(t, 3, status.Spec.Scaling.Instances)
 	require.Equal(t, "STABLE", status.Instances[0].Status)
@@ -84,9 +86,9 @@ func TestRollback_OfAPod(t *testing.T) {
 
 func TestRollback_KeepScaleNeedsAVersion(t *testing.T) {
 	w := servingWorld(t, "")
-	require.Contains(t, w.request(Request{Do: Put, ID: "/web", KeepScale: true, Body: []byte(`{"cmd":"new"}`)}), "keepScale")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", KeepScale: true, Body: []byte(`{"cmd":"new"}`)}), "keepScale")
 	pod := []byte(`{"id":"/pod","containers":[{"name":"c","exec":{"command":{"shell":"x"}}}]}`)
-	require.Contains(t, w.request(Request{Do: PutPod, ID: "/pod", KeepScale: true, Body: pod}), "keepScale")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/pod", KeepScale: true, Body: pod}), "keepScale")
 }
 
 func TestRollback_UndoesAStuckScaling(t *testing.T) {

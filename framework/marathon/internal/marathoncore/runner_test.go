@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestLoad_RunnerAndPreferencesFixtures(t *testing.T) {
-	onSSD := []launcher.Constraint{{Field: "disk", Op: launcher.Is, Value: "ssd"}}
+	onSSD := []core.Constraint{{Field: "disk", Op: core.Is, Value: "ssd"}}
 	task := loadFixture(t, "store-runner.json").c.latest("/a").def.Task("a.1", nil)
 	require.Equal(t, "wasm", task.Task.Runner)
 	require.Equal(t, onSSD, task.Preferences)

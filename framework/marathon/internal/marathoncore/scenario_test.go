@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/scenario"
@@ -29,7 +30,7 @@ type world struct {
 	onHold  bool
 	t       *testing.T
 	c       *Core
-	cfg     Config
+	cfg     marathontypes.Config
 	now     time.Time
 	start   time.Time
 	out     *strings.Builder
@@ -41,16 +42,16 @@ type world struct {
 	limit   int  // bytes that the store has room for; 0: any
 	slow    bool // they are in flight until the store is asked for them
 	flying  []Commit
-	untold  []launcher.Outcome // that are not written down, in order
-	telling int                // so many of them are in the core's hands
-	silent  bool               // probes come to nothing
-	cluster bool               // what is declared to the cluster is shown
-	events  bool               // notices are shown
-	names   map[string]string  // of instances, by id: as the output has them
-	ids     map[string]string  // and back
+	untold  []core.Outcome    // that are not written down, in order
+	telling int               // so many of them are in the core's hands
+	silent  bool              // probes come to nothing
+	cluster bool              // what is declared to the cluster is shown
+	events  bool              // notices are shown
+	names   map[string]string // of instances, by id: as the output has them
+	ids     map[string]string // and back
 	counts  map[string]int
-	waits   []launcher.Task // for a place
-	probes  []Probe         // that nobody has answered
+	waits   []core.Task // for a place
+	probes  []Probe     // that nobody has answered
 	slaves  int
 	epoch   uint64 // of the masters
 	saved   map[string][]byte
@@ -63,13 +64,13 @@ type world struct {
 
 func TestScenarios(t *testing.T) {
 	scenario.Each(t, func(t *testing.T, path string) {
-		w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}, CheckServices: true})
+		w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "db"}, CheckServices: true})
 		w.begin()
 		datadriven.RunTest(t, path, w.run)
 	})
 }
 
-func newWorld(t *testing.T, cfg Config) *world {
+func newWorld(t *testing.T, cfg marathontypes.Config) *world {
 	cfg.MinUptime = -1 // the tests that are about it set minUptimeSeconds
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	return &world{t: t, cfg: cfg, now: start, start: start, store: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{},
@@ -88,9 +89,9 @@ func (w *world) begin() {
 	w.step(Loaded{Entries: entries, LeaderEpoch: w.epoch, OnHold: w.onHold, ListsVolumes: w.volumes != nil})
 }
 
-var verbs = map[string]Verb{"create": Create, "put": Put, "patch": Patch, "put-all": PutAll, "delete": Delete, "restart": Restart, "kill": KillInstances,
-	"cancel": Cancel, "forgive": Forgive, "create-group": CreateGroup, "put-group": PutGroup, "patch-group": PatchGroup, "delete-group": DeleteGroup, "create-pod": CreatePod,
-	"put-pod": PutPod, "delete-pod": DeletePod}
+var verbs = map[string]marathontypes.Verb{"create": marathontypes.Create, "put": marathontypes.Put, "patch": marathontypes.Patch, "put-all": marathontypes.PutAll, "delete": marathontypes.Delete, "restart": marathontypes.Restart, "kill": marathontypes.KillInstances,
+	"cancel": marathontypes.Cancel, "forgive": marathontypes.Forgive, "create-group": marathontypes.CreateGroup, "put-group": marathontypes.PutGroup, "patch-group": marathontypes.PatchGroup, "delete-group": marathontypes.DeleteGroup, "create-pod": marathontypes.CreatePod,
+	"put-pod": marathontypes.PutPod, "delete-pod": marathontypes.DeletePod}
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	w.t, w.out = t, &strings.Builder{}
@@ -102,14 +103,14 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		return slices.ContainsFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == word })
 	}
 	if do, is := verbs[d.Cmd]; is {
-		r := Request{Do: do, ID: arg, Body: []byte(d.Input), Force: has("force"), Scale: has("scale"), Replace: has("replace"), DryRun: has("dry-run")}
-		if do == KillInstances {
+		r := marathontypes.Request{Do: do, ID: arg, Body: []byte(d.Input), Force: has("force"), Scale: has("scale"), Replace: has("replace"), DryRun: has("dry-run")}
+		if do == marathontypes.KillInstances {
 			r.ID = ""
 			for _, name := range strings.Fields(d.Input) {
 				r.Instances = append(r.Instances, w.id(name))
 			}
 		}
-		if do == Cancel {
+		if do == marathontypes.Cancel {
 			r.ID = "nothing"
 			if len(w.c.deployments) > 0 {
 				r.ID = w.c.deployments[0].ID
@@ -127,9 +128,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	case "change-volumes": // APP INSTANCE
 		body := strings.Replace(d.Input, "{", fmt.Sprintf(`{"id":%q,"token":"t",`, w.id(d.CmdArgs[1].Key)), 1)
 		w.ask++
-		w.step(Asked{Ask: w.ask, Request: Request{Do: ChangeVolumes, ID: arg, Body: []byte(body)}})
+		w.step(Asked{Ask: w.ask, Request: marathontypes.Request{Do: marathontypes.ChangeVolumes, ID: arg, Body: []byte(body)}})
 	case "wiped":
-		w.tell(launcher.Outcome{Kind: launcher.Wiped, Task: offer.TaskID(w.id(arg))})
+		w.tell(core.Outcome{Kind: core.Wiped, Task: offer.TaskID(w.id(arg))})
 	case "gone":
 		w.status(w.id(arg), offer.GoneByOperator)
 	case "forgotten": // its slave, by the masters
@@ -208,7 +209,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	case "unknown":
 		for _, name := range strings.Fields(d.Input) {
 			id := offer.TaskID(w.id(name))
-			w.tell(launcher.Outcome{Kind: launcher.Stranger, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}})
+			w.tell(core.Outcome{Kind: core.Stranger, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}})
 		}
 	case "next-leader":
 		w.begin()
@@ -290,23 +291,23 @@ func (w *world) name(id string) string {
 
 // place gives instances that wait a place, each on a host of its own.
 func (w *world) place(n int) {
-	var outcomes []launcher.Outcome
+	var outcomes []core.Outcome
 	for _, t := range w.waits[:n] {
 		w.slaves++
-		at := launcher.Placed{Task: t.Task.ID, Attempt: 1, Slave: offer.SlaveID(fmt.Sprint("s", w.slaves)), Hostname: fmt.Sprint("host", w.slaves), Launched: w.now}
+		at := core.Placed{Task: t.Task.ID, Attempt: 1, Slave: offer.SlaveID(fmt.Sprint("s", w.slaves)), Hostname: fmt.Sprint("host", w.slaves), Launched: w.now}
 		for p := range t.Ports {
 			at.Ports = append(at.Ports, uint64(31000+p))
 		}
-		outcomes = append(outcomes, launcher.Outcome{Kind: launcher.Launching, Task: t.Task.ID, Placed: at})
+		outcomes = append(outcomes, core.Outcome{Kind: core.Launching, Task: t.Task.ID, Placed: at})
 		if t.VolumesOnly {
-			outcomes = append(outcomes, launcher.Outcome{Kind: launcher.Ended, Task: t.Task.ID, Status: offer.Status{State: offer.Finished}})
+			outcomes = append(outcomes, core.Outcome{Kind: core.Ended, Task: t.Task.ID, Status: offer.Status{State: offer.Finished}})
 		}
 	}
 	w.waits = w.waits[n:]
 	w.tell(outcomes...)
 }
 
-func (w *world) tell(outcomes ...launcher.Outcome) {
+func (w *world) tell(outcomes ...core.Outcome) {
 	w.untold = append(w.untold, outcomes...)
 	w.work(w.handOver(nil))
 }
@@ -322,15 +323,15 @@ func (w *world) handOver(todo []Effect) []Effect {
 }
 
 func (w *world) status(id string, state offer.State) {
-	kind := launcher.Changed
+	kind := core.Changed
 	if state.Terminal() {
-		kind = launcher.Ended
+		kind = core.Ended
 	}
 	st := offer.Status{TaskID: offer.TaskID(id), State: state, Time: w.now}
 	if state == offer.Failed {
 		st.Exit = &offer.Exit{Code: 1}
 	}
-	w.tell(launcher.Outcome{Kind: kind, Task: offer.TaskID(id), Status: st})
+	w.tell(core.Outcome{Kind: kind, Task: offer.TaskID(id), Status: st})
 }
 
 func (w *world) answer(id string, ok bool) {
@@ -386,12 +387,12 @@ func (w *world) work(todo []Effect) {
 		case LaunchGroup:
 			w.waits = append(w.waits, e.Group.Tasks...)
 		case Adopt:
-			require.NoError(w.t, launchercore.ValidateTask(&e.Task, launcher.Config{Roles: w.cfg.Roles, JoinRoles: true}), "the reign would end")
+			require.NoError(w.t, launchercore.ValidateTask(&e.Task, core.Config{Roles: w.cfg.Roles, JoinRoles: true}), "the reign would end")
 		case Kill:
-			w.waits = slices.DeleteFunc(w.waits, func(t launcher.Task) bool {
+			w.waits = slices.DeleteFunc(w.waits, func(t core.Task) bool {
 				ends := string(t.Task.ID) == e.Instance || strings.HasPrefix(string(t.Task.ID), e.Instance+".")
 				if ends { // at once
-					w.untold = append(w.untold, launcher.Outcome{Kind: launcher.Ended, Task: t.Task.ID, Status: offer.Status{State: offer.Killed}})
+					w.untold = append(w.untold, core.Outcome{Kind: core.Ended, Task: t.Task.ID, Status: offer.Status{State: offer.Killed}})
 				}
 				return ends
 			})
@@ -467,7 +468,7 @@ func (w *world) commit(e Commit, todo []Effect) []Effect {
 	return w.c.Step(w.now, Committed{Token: e.Token, Err: why}, todo)
 }
 
-func accepting(t *launcher.Task) string {
+func accepting(t *core.Task) string {
 	if len(t.AcceptedRoles) == 0 {
 		return ""
 	}

@@ -3,6 +3,7 @@ package marathoncore
 import (
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -60,7 +61,7 @@ func (c *Core) handleSecrets(list []offer.SecretInfo) {
 		return len(due) < room
 	})
 	for _, id := range due {
-		c.handleRequest(Asked{Request: Request{Do: Restart, ID: id}, reason: "a secret has changed"})
+		c.handleRequest(Asked{Request: marathontypes.Request{Do: marathontypes.Restart, ID: id}, reason: "a secret has changed"})
 	}
 }
 

@@ -7,18 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestSecrets_Change(t *testing.T) {
 	const secrets = `"secrets":{"a":{"source":"store:db","onChange":"Restart"},"b":{"source":"store:key"}}`
-	for do, body := range map[Verb]string{Create: `{"id":"web","cmd":"x",` + secrets + `}`,
-		CreatePod: `{"id":"web","containers":[{"name":"c","exec":{"command":{"shell":"x"}}}],` + secrets + `}`} {
-		w := newWorld(t, Config{Seed: 1})
+	for do, body := range map[marathontypes.Verb]string{marathontypes.Create: `{"id":"web","cmd":"x",` + secrets + `}`,
+		marathontypes.CreatePod: `{"id":"web","containers":[{"name":"c","exec":{"command":{"shell":"x"}}}],` + secrets + `}`} {
+		w := newWorld(t, marathontypes.Config{Seed: 1})
 		w.begin()
 		require.False(t, w.c.UsesStoredSecrets())
 		old := w.now.Add(-time.Hour)
-		require.Contains(t, w.request(Request{Do: do, Body: []byte(body)}), "launch")
+		require.Contains(t, w.request(marathontypes.Request{Do: do, Body: []byte(body)}), "launch")
 		require.True(t, w.c.UsesStoredSecrets())
 		id := string(w.waits[0].Task.ID)
 		w.place(1)
@@ -42,7 +43,7 @@ func TestSecrets_Change(t *testing.T) {
 		require.True(t, restarts(db, key))
 		require.Len(t, w.waits, 1, "a new instance")
 
-		w.request(Request{Do: Cancel, ID: w.c.Deployments()[0].ID})
+		w.request(marathontypes.Request{Do: marathontypes.Cancel, ID: w.c.Deployments()[0].ID})
 		w.pass(time.Minute)
 		require.False(t, restarts(db, key), "a restart that was rolled back is not repeated")
 		require.Equal(t, []string{"db", "key"}, outdated())
@@ -50,10 +51,10 @@ func TestSecrets_Change(t *testing.T) {
 }
 
 func TestStopSignal_ReachesTheTask(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
 	w.putApp(nil, "/web", `"stopSignal":"sigquit"`)
-	w.request(Request{Do: CreatePod, Body: []byte(`{"id":"pod","containers":[{"name":"c","stopSignal":"INT","exec":{"command":{"shell":"x"}}}]}`)})
+	w.request(marathontypes.Request{Do: marathontypes.CreatePod, Body: []byte(`{"id":"pod","containers":[{"name":"c","stopSignal":"INT","exec":{"command":{"shell":"x"}}}]}`)})
 	require.Equal(t, []int{3, 2}, []int{w.waits[0].Task.StopSignal, w.waits[1].Task.StopSignal})
 	require.Contains(t, w.putApp(nil, "/web", `"stopSignal":"halt"`), "must be a signal such as SIGQUIT")
 	require.Contains(t, w.putApp(nil, "/web", `"secrets":{"a":{"source":"store:db","onChange":"reload"}}`), "must be ignore, or restart")
@@ -62,7 +63,7 @@ func TestStopSignal_ReachesTheTask(t *testing.T) {
 func TestSecrets_ConcurrentRestarts(t *testing.T) {
 	const stuck = 55
 	for limit, want := range map[int]int{0: 50, 120: 5} {
-		w := newWorld(t, Config{Seed: 1, MaxDeployments: limit})
+		w := newWorld(t, marathontypes.Config{Seed: 1, MaxDeployments: limit})
 		w.begin()
 		for n := range 60 {
 			w.putApp(nil, fmt.Sprintf("/app%dx", n), `"secrets":{"a":{"source":"store:db","onChange":"restart"}}`)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/internal/core/appid"
@@ -47,7 +48,7 @@ type serviceConflict struct{ path, text string }
 // serviceConflicts finds new apps whose ID cannot be their DNS name or gives them another app's, and
 // service ports that another app has or that a tenant may not take. What an app already has stays
 // allowed, and so does a return to an earlier version.
-func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
+func (c *Core) serviceConflicts(f *draft, t *marathontypes.Tenant) (out []serviceConflict) {
 	users := map[int]int{} // the change in the number of uses of each port; looked up
 	for _, id := range f.ids() {
 		for _, port := range portsOf(c.latest(id).def) {

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 func TestCheckServices_OnlyWarnsByDefault(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
-	w.request(Request{Do: Create, Body: []byte(`{"id":"a","cmd":"serve","portDefinitions":[{"port":80}]}`)})
-	r := Request{Do: Create, Strict: true, DryRun: true, Body: []byte(`{"id":"c..d","cmd":"serve","portDefinitions":[{"port":80}]}`)}
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"a","cmd":"serve","portDefinitions":[{"port":80}]}`)})
+	r := marathontypes.Request{Do: marathontypes.Create, Strict: true, DryRun: true, Body: []byte(`{"id":"c..d","cmd":"serve","portDefinitions":[{"port":80}]}`)}
 	effects := w.c.Step(w.now, Asked{Ask: 99, Request: r}, nil)
 	require.Len(t, effects, 1)
 	answer := effects[0].(Answer)
@@ -26,10 +28,10 @@ func TestCheckServices_OnlyWarnsByDefault(t *testing.T) {
 }
 
 func TestCheckServices_RequestCanAskForIt(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
-	w.request(Request{Do: Create, Body: []byte(`{"id":"a","cmd":"serve","portDefinitions":[{"port":80}]}`)})
-	require.Contains(t, w.request(Request{Do: Create, CheckServices: true, Body: []byte(`{"id":"b","cmd":"serve","portDefinitions":[{"port":80}]}`)}), "is 80 for /b")
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"a","cmd":"serve","portDefinitions":[{"port":80}]}`)})
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.Create, CheckServices: true, Body: []byte(`{"id":"b","cmd":"serve","portDefinitions":[{"port":80}]}`)}), "is 80 for /b")
 }
 
 const podWithServicePort = `{"id":"/p","containers":[{"name":"side","exec":{"command":{"shell":"serve"}}},
@@ -38,20 +40,20 @@ const podWithServicePort = `{"id":"/p","containers":[{"name":"side","exec":{"com
 // The fixture is a store as this package wrote it for podWithServicePort.
 func TestCheckServices_PodHoldsItsPort(t *testing.T) {
 	w := loadFixture(t, "store-pod-service-port.json")
-	w.request(Request{Do: Create, Body: []byte(`{"id":"a","cmd":"serve"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"a","cmd":"serve"}`)})
 	app, _ := w.c.App("/a", false)
 	require.Equal(t, 10001, app.PortDefinitions[0].Port)
-	require.NotContains(t, w.request(Request{Do: PutPod, ID: "/p", CheckServices: true, Body: []byte(podWithServicePort)}), "launch", "it is the same pod")
+	require.NotContains(t, w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/p", CheckServices: true, Body: []byte(podWithServicePort)}), "launch", "it is the same pod")
 	other := strings.Replace(podWithServicePort, `"/p"`, `"/q"`, 1)
-	require.Contains(t, w.request(Request{Do: CreatePod, CheckServices: true, Body: []byte(other)}), "/containers/1/endpoints/1/servicePort")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.CreatePod, CheckServices: true, Body: []byte(other)}), "/containers/1/endpoints/1/servicePort")
 }
 
 // tenantWith returns a tenant that owns the group /t, and has only these two limits.
-func tenantWith(lowestPort, jointNames int) *Tenant {
+func tenantWith(lowestPort, jointNames int) *marathontypes.Tenant {
 	none := func(string) string { return "" }
-	return &Tenant{Role: none, User: none, LowestPort: lowestPort, Owns: func(id string) bool { return strings.HasPrefix(id, "/t/") },
-		Share: func(of Limit, limit int) (own, all int) {
-			if of == LimitServiceNames {
+	return &marathontypes.Tenant{Role: none, User: none, LowestPort: lowestPort, Owns: func(id string) bool { return strings.HasPrefix(id, "/t/") },
+		Share: func(of marathontypes.Limit, limit int) (own, all int) {
+			if of == marathontypes.LimitServiceNames {
 				return limit, jointNames
 			}
 			return limit, limit
@@ -59,10 +61,10 @@ func tenantWith(lowestPort, jointNames int) *Tenant {
 }
 
 func TestCheckServices_TenantsLowestPort(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
 	put := func(id string, port int, served bool) string {
-		return w.request(Request{Do: Put, ID: id, Force: true, CheckServices: served, Tenant: tenantWith(1024, 100),
+		return w.request(marathontypes.Request{Do: marathontypes.Put, ID: id, Force: true, CheckServices: served, Tenant: tenantWith(1024, 100),
 			Body: fmt.Appendf(nil, `{"cmd":"serve %t","portDefinitions":[{"port":%d}]}`, served, port)})
 	}
 	const refusal = "must be at least 1024 unless service_ports"
@@ -73,10 +75,10 @@ func TestCheckServices_TenantsLowestPort(t *testing.T) {
 }
 
 func TestShares_ServiceNamesOfAllTenants(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
-	create := func(id string, tenant *Tenant, served bool) string {
-		return w.request(Request{Do: Create, CheckServices: served, Tenant: tenant, Body: fmt.Appendf(nil, `{"id":%q,"cmd":"serve"}`, id)})
+	create := func(id string, tenant *marathontypes.Tenant, served bool) string {
+		return w.request(marathontypes.Request{Do: marathontypes.Create, CheckServices: served, Tenant: tenant, Body: fmt.Appendf(nil, `{"id":%q,"cmd":"serve"}`, id)})
 	}
 	require.Contains(t, create("/other/a", tenantWith(0, 2), true), "launch ")
 	require.Contains(t, create("/t/a", tenantWith(0, 2), true), "launch ")
@@ -86,27 +88,27 @@ func TestShares_ServiceNamesOfAllTenants(t *testing.T) {
 }
 
 func TestSpreadPorts(t *testing.T) {
-	picks := func(cfg Config, name string, n int) (ports []int) {
+	picks := func(cfg marathontypes.Config, name string, n int) (ports []int) {
 		w := newWorld(t, cfg)
 		w.begin()
 		w.c.SpreadPorts(name)
 		for i := range n {
-			w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"a%d","cmd":"serve"}`, i)})
+			w.request(marathontypes.Request{Do: marathontypes.Create, Body: fmt.Appendf(nil, `{"id":"a%d","cmd":"serve"}`, i)})
 			app, _ := w.c.App(fmt.Sprint("/a", i), false)
 			ports = append(ports, app.PortDefinitions[0].Port)
 		}
 		return ports
 	}
-	require.Equal(t, []int{10000, 10001}, picks(Config{}, "marathon", 2))
+	require.Equal(t, []int{10000, 10001}, picks(marathontypes.Config{}, "marathon", 2))
 
 	owners := map[int]string{}
 	for _, name := range []string{"marathon", "shop", "blog", "marathon-2", "marathon-user"} {
-		for _, port := range picks(Config{}, name, 10) {
+		for _, port := range picks(marathontypes.Config{}, name, 10) {
 			require.Empty(t, owners[port], "%s picks %d", name, port)
 			owners[port] = name
 		}
 	}
 
-	wrapped := picks(Config{PortMin: 100, PortMax: 109}, "shop", 10)
+	wrapped := picks(marathontypes.Config{PortMin: 100, PortMax: 109}, "shop", 10)
 	require.ElementsMatch(t, []int{100, 101, 102, 103, 104, 105, 106, 107, 108, 109}, wrapped)
 }

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -38,7 +38,7 @@ func (i *instance) noteSickHost(failed *health) {
 
 // avoidSickHosts adds the preferences of a pending replacement to a new instance's task. They outweigh
 // the app's own, which may name the sick host.
-func (i *instance) avoidSickHosts(t *launcher.Task) {
+func (i *instance) avoidSickHosts(t *core.Task) {
 	a := i.app
 	if len(a.toAvoid) == 0 {
 		return
@@ -46,9 +46,9 @@ func (i *instance) avoidSickHosts(t *launcher.Task) {
 	i.avoided = a.toAvoid[0]
 	a.toAvoid = a.toAvoid[1:]
 
-	var elsewhere []launcher.Constraint
+	var elsewhere []core.Constraint
 	for _, host := range i.avoided {
-		other := launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Unlike, Value: regexp.QuoteMeta(host)}
+		other := core.Constraint{Field: core.FieldHostname, Op: core.Unlike, Value: regexp.QuoteMeta(host)}
 		if other.ValidatePreference() == nil { // a pattern's size is limited
 			elsewhere = append(elsewhere, other)
 		}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/framework/internal/slavefield"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -89,8 +89,8 @@ func (r fieldRule) countInstances(all []*instance) map[string]int {
 
 // zoneRulesOf returns nil for an app without GROUP_BY, with hostname:GROUP_BY or with persistent volumes.
 func zoneRulesOf(def *spec.App) *zoneRules {
-	fields := constrainedFields(def, launcher.GroupBy)
-	byHost := slices.Contains(fields, "hostname") || slices.Contains(fields, launcher.FieldHostname)
+	fields := constrainedFields(def, core.GroupBy)
+	byHost := slices.Contains(fields, "hostname") || slices.Contains(fields, core.FieldHostname)
 	if len(fields) == 0 || byHost || def.Resident() {
 		return nil
 	}
@@ -113,27 +113,27 @@ func slaveFilterOf(def *spec.App) *offer.Constraints {
 	return filter
 }
 
-func (z *zoneRules) add(k launcher.Constraint) {
+func (z *zoneRules) add(k core.Constraint) {
 	need := offer.Constraint{Op: offer.Exists}
 	need.Of, need.Attribute = slavefield.Subject(k.Field)
 	number, _ := strconv.Atoi(k.Value)
 
 	switch k.Op {
-	case launcher.GroupBy:
+	case core.GroupBy:
 		z.groupBy = append(z.groupBy, fieldRule{k.Field, number})
-	case launcher.Unique, launcher.MaxPer:
+	case core.Unique, core.MaxPer:
 		z.limits = append(z.limits, fieldRule{k.Field, max(number, 1)})
-	case launcher.Cluster:
+	case core.Cluster:
 		if k.Value == "" {
 			z.clusters = append(z.clusters, fieldRule{field: k.Field})
 		} else {
 			need.Op, need.Value = offer.Equals, k.Value
 		}
-	case launcher.Is:
+	case core.Is:
 		need.Op, need.Value = offer.Equals, slavefield.NormalizeNumber(k.Value)
-	case launcher.Like:
+	case core.Like:
 		need.Op, need.Value = offer.Matches, k.Value
-	case launcher.Unlike:
+	case core.Unlike:
 		need.Op, need.Value = offer.NotMatches, k.Value
 	}
 	z.filter = append(z.filter, need)

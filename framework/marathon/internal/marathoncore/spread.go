@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 // constrainedFields returns the fields of the constraints that have one of the operators.
-func constrainedFields(def *spec.App, ops ...launcher.Operator) (fields []string) {
+func constrainedFields(def *spec.App, ops ...core.Operator) (fields []string) {
 	if def == nil {
 		return nil
 	}

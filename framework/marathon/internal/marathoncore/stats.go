@@ -4,17 +4,18 @@ import (
 	"slices"
 	"time"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
 // TaskStats returns the statistics of an app's instances, or nil for an unknown app.
-func (c *Core) TaskStats(id string) *TaskStats {
+func (c *Core) TaskStats(id string) *marathontypes.TaskStats {
 	a, ok := c.apps.Get(id)
 	if !ok || a.latest().def == nil {
 		return nil
 	}
-	out := &TaskStats{}
-	ran := map[*Stats][]time.Duration{} // for how long the instances of each part have run
+	out := &marathontypes.TaskStats{}
+	ran := map[*marathontypes.Stats][]time.Duration{} // for how long the instances of each part have run
 	latest := a.latest()
 	a.instances.Scan(func(_ uint64, i *instance) bool {
 		c.count(&out.TotalSummary, i, ran)
@@ -28,7 +29,7 @@ func (c *Core) TaskStats(id string) *TaskStats {
 		}
 		return true
 	})
-	for _, s := range []*Stats{out.TotalSummary, out.WithLatestConfig, out.WithOutdatedConfig, out.StartedAfterLastScaling} {
+	for _, s := range []*marathontypes.Stats{out.TotalSummary, out.WithLatestConfig, out.WithOutdatedConfig, out.StartedAfterLastScaling} {
 		if s == nil || len(ran[s]) == 0 {
 			continue
 		}
@@ -38,17 +39,17 @@ func (c *Core) TaskStats(id string) *TaskStats {
 			sum += d
 		}
 		average, median := sum/time.Duration(n), (ran[s][(n-1)/2]+ran[s][n/2])/2
-		s.Stats.LifeTime = &LifeTime{AverageSeconds: average.Seconds(), MedianSeconds: median.Seconds()}
+		s.Stats.LifeTime = &marathontypes.LifeTime{AverageSeconds: average.Seconds(), MedianSeconds: median.Seconds()}
 	}
 	return out
 }
 
-func (c *Core) count(to **Stats, i *instance, ran map[*Stats][]time.Duration) {
+func (c *Core) count(to **marathontypes.Stats, i *instance, ran map[*marathontypes.Stats][]time.Duration) {
 	if !i.staged() && i.state != offer.Running {
 		return
 	}
 	if *to == nil {
-		*to = &Stats{}
+		*to = &marathontypes.Stats{}
 	}
 	s := *to
 	n := &s.Stats.Counts

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -103,16 +104,16 @@ func (d *deployment) entry() Change {
 
 // A storedInstance is an instance that may be running.
 type storedInstance struct {
-	App     string          `json:"app"`
-	Version spec.Time       `json:"version"`
-	At      launcher.Placed `json:"at"`
-	Started time.Time       `json:"started,omitzero"`
-	Doomed  bool            `json:"doomed,omitempty"`
-	Wiped   bool            `json:"wiped,omitempty"`
-	Moved   bool            `json:"moved,omitempty"` // it reuses volumes, which may hold data
-	Ready   bool            `json:"ready,omitempty"` // it has passed its readiness check
+	App     string      `json:"app"`
+	Version spec.Time   `json:"version"`
+	At      core.Placed `json:"at"`
+	Started time.Time   `json:"started,omitzero"`
+	Doomed  bool        `json:"doomed,omitempty"`
+	Wiped   bool        `json:"wiped,omitempty"`
+	Moved   bool        `json:"moved,omitempty"` // it reuses volumes, which may hold data
+	Ready   bool        `json:"ready,omitempty"` // it has passed its readiness check
 	// Parts are where the containers of a pod are, in their order.
-	Parts []launcher.Placed `json:"parts,omitempty"`
+	Parts []core.Placed `json:"parts,omitempty"`
 	// Done lists the containers that have finished while others still run.
 	Done []int `json:"done,omitempty"`
 	standing
@@ -189,7 +190,7 @@ func (c *Core) loadEntry(e Entry) error {
 		return read(d)
 	case strings.HasPrefix(e.Key, failurePrefix+"/"):
 		if a, ok := c.apps.Get(e.Key[len(failurePrefix):]); ok {
-			a.failure = &Failure{}
+			a.failure = &marathontypes.Failure{}
 			return read(a.failure)
 		}
 	case strings.HasPrefix(e.Key, instancePrefix):
@@ -298,7 +299,7 @@ func (c *Core) loadInstance(e Entry) error {
 			continue
 		}
 		t := c.partTask(p)
-		t.Constraints, t.Retry = nil, &launcher.Retry{Losses: launcher.Never}
+		t.Constraints, t.Retry = nil, &core.Retry{Losses: core.Never}
 		c.adopt(t, p.at, i.state)
 	}
 	return nil
@@ -306,7 +307,7 @@ func (c *Core) loadInstance(e Entry) error {
 
 // adopt hands a running task to the launcher. It omits the volumes if the default role has become
 // "*", which cannot reserve.
-func (c *Core) adopt(t launcher.Task, at launcher.Placed, state offer.State) {
+func (c *Core) adopt(t core.Task, at core.Placed, state offer.State) {
 	if t.Role == "" && c.cfg.Roles[0] == "*" {
 		t.Volumes = nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -15,7 +16,7 @@ func loadFixture(t *testing.T, name string) *world {
 	require.NoError(t, err)
 	var stored map[string]string
 	require.NoError(t, json.Unmarshal(text, &stored))
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	for key, value := range stored {
 		w.store[key] = []byte(value)
 	}
@@ -31,7 +32,7 @@ func TestLoad_AvailabilityFixture(t *testing.T) {
 	require.Equal(t, w.c.Versions("/web")[2:], w.c.AvailableVersions("/web"))
 
 	w.status(w.id("web1"), offer.Running)
-	w.request(Request{Do: Cancel, ID: w.c.deployments[0].ID})
+	w.request(marathontypes.Request{Do: marathontypes.Cancel, ID: w.c.deployments[0].ID})
 	app, _ := w.c.App("/web", false)
 	require.Equal(t, "good", app.Cmd)
 	require.Equal(t, 1, app.TasksAvailable, "without another readiness check")
@@ -48,7 +49,7 @@ func TestLoad_NamedNetworkFixture(t *testing.T) {
 	require.Equal(t, "container", app.Networks[0].Mode)
 	require.Equal(t, 80, app.Container.PortMappings[0].ContainerPort)
 	require.Equal(t, 1, app.TasksAvailable)
-	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(namedNetworkApp)}), "launch", "it is the same app")
+	require.NotContains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(namedNetworkApp)}), "launch", "it is the same app")
 }
 
 // The fixture is an empty store as it was when it first recorded the masters' leader epoch.
@@ -70,7 +71,7 @@ func TestLoad_StopSignalAndOnChangeFixture(t *testing.T) {
 	require.Len(t, w.waits, 1)
 	require.Equal(t, 3, w.waits[0].Task.StopSignal)
 	require.Equal(t, "restart", w.c.latest("/web").def.Secrets["db"].OnChange)
-	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(app)}), "launch", "it is the same app")
+	require.NotContains(t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(app)}), "launch", "it is the same app")
 }
 
 // The fixture is a store as this package first wrote it for an app and a pod with these fields.

@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,7 +25,7 @@ func (w *world) play(script string) {
 // force changes fields of /web, whatever deployment is in the way.
 func (w *world) force(fields string) {
 	w.t.Helper()
-	require.Contains(w.t, w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte("{" + fields + "}")}), "answer: done")
+	require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Force: true, Body: []byte("{" + fields + "}")}), "answer: done")
 }
 
 // staying names the instances of /web that have a command and were not asked to end.
@@ -40,7 +41,7 @@ func (w *world) staying(cmd string) string {
 
 // servingWorld has /web with the command "good": web1 on slave s1, and web2 on s2.
 func servingWorld(t *testing.T, fields string) *world {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "db"}})
 	w.begin()
 	w.force(`"cmd":"good","instances":2` + fields)
 	w.play("place; run web1 web2; pass 1m")
@@ -160,7 +161,7 @@ func TestSuccessor_NoneAfterALostSupervisor(t *testing.T) {
 	w.force(`"cmd":"new"`)
 	w.play("place; end web1")
 	lost := offer.Status{State: offer.Failed, Reason: offer.ReasonExecutorTerminated, Source: offer.SourceSlave}
-	w.tell(launcher.Outcome{Kind: launcher.Ended, Task: offer.TaskID(w.id("web3")), Status: lost})
+	w.tell(core.Outcome{Kind: core.Ended, Task: offer.TaskID(w.id("web3")), Status: lost})
 	require.Equal(t, "web2", w.staying("good"))
 }
 
@@ -296,7 +297,7 @@ func TestSuccessor_TakesTurnsWithAnOverlap(t *testing.T) {
 
 func (w *world) forcePod(cmd string, instances int) {
 	const pod = `{"id":"/web","scaling":{"kind":"fixed","instances":%d},"containers":[{"name":"c","exec":{"command":{"shell":%q}}}]}`
-	require.Contains(w.t, w.request(Request{Do: PutPod, ID: "/web", Force: true, Body: fmt.Appendf(nil, pod, instances, cmd)}), "answer: done")
+	require.Contains(w.t, w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/web", Force: true, Body: fmt.Appendf(nil, pod, instances, cmd)}), "answer: done")
 }
 
 func TestSuccessor_OfAPod(t *testing.T) {

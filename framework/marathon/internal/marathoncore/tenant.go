@@ -3,6 +3,7 @@ package marathoncore
 import (
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/offer"
@@ -14,7 +15,7 @@ const storeMiB = 256
 // withUser gives a tenant's app without a user the tenant's. An app from before keeps the default
 // user until its configuration changes, and always if that user owns files in its persistent
 // volumes.
-func withUser(t *Tenant, def, from *spec.App) *spec.App {
+func withUser(t *marathontypes.Tenant, def, from *spec.App) *spec.App {
 	if t == nil || def.RunsAs() != "" || from != nil && (def.SameConfig(from) || from.Resident() && from.RunsAs() == "") {
 		return def
 	}
@@ -26,7 +27,7 @@ func withUser(t *Tenant, def, from *spec.App) *spec.App {
 
 // withRole puts a tenant's app without a role into the tenant's. An app from before stays where it
 // is until it changes or grows, and always if it has persistent volumes.
-func withRole(t *Tenant, def, from *spec.App) *spec.App {
+func withRole(t *marathontypes.Tenant, def, from *spec.App) *spec.App {
 	if t == nil || def.Role != "" || from != nil && def.Instances <= from.Instances && def.SameConfig(from) {
 		return def
 	}
@@ -42,7 +43,7 @@ func withRole(t *Tenant, def, from *spec.App) *spec.App {
 
 // withDefaults gives a tenant's app the tenant's other defaults, unless it is only scaled or restarted.
 // The role and the user come earlier, because they decide which volumes the app can use.
-func withDefaults(t *Tenant, def, from *spec.App) *spec.App {
+func withDefaults(t *marathontypes.Tenant, def, from *spec.App) *spec.App {
 	if t == nil {
 		return def
 	}
@@ -62,7 +63,7 @@ func withDefaults(t *Tenant, def, from *spec.App) *spec.App {
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed
 // separately.
-func (c *Core) allowsRole(role, id string, t *Tenant) bool {
+func (c *Core) allowsRole(role, id string, t *marathontypes.Tenant) bool {
 	top, inside := topGroup(id)
 	from := c.latest(id).def
 	return slices.Contains(c.cfg.Roles, role) || inside && top == role || from != nil && from.Role == role ||
@@ -70,7 +71,7 @@ func (c *Core) allowsRole(role, id string, t *Tenant) bool {
 }
 
 // A usage is what apps take, by Limit; the store in bytes.
-type usage [LimitServiceNames + 1]int
+type usage [marathontypes.LimitServiceNames + 1]int
 
 func (u *usage) add(v *version, sign int) {
 	if v.def == nil {
@@ -79,20 +80,20 @@ func (u *usage) add(v *version, sign int) {
 	if v.size == 0 {
 		v.size = len(v.entry(v.def.ID, 0).Value)
 	}
-	u[LimitApps] += sign
-	u[LimitInstances] += sign * v.def.Instances
-	u[LimitServiceNames] += sign * min(v.def.Instances, 1)
-	u[LimitStoreMiB] += sign * v.size
+	u[marathontypes.LimitApps] += sign
+	u[marathontypes.LimitInstances] += sign * v.def.Instances
+	u[marathontypes.LimitServiceNames] += sign * min(v.def.Instances, 1)
+	u[marathontypes.LimitStoreMiB] += sign * v.size
 	for _, port := range v.def.ServicePorts() {
 		if port != 0 {
-			u[LimitServicePorts] += sign
+			u[marathontypes.LimitServicePorts] += sign
 		}
 	}
 }
 
 func (u *usage) addGroup(g *spec.GroupInfo, sign int) {
 	if g != nil {
-		u[LimitGroups] += sign
+		u[marathontypes.LimitGroups] += sign
 	}
 }
 
@@ -136,12 +137,12 @@ func (c *Core) checkShares(h *change) *spec.Error {
 		ports += min(c.totals.ports[port], 1)
 	}
 	for _, l := range []struct {
-		of               Limit
+		of               marathontypes.Limit
 		name             string
 		limit, all, unit int
-	}{{LimitApps, "apps", c.cfg.MaxApps, c.totals.apps, 1}, {LimitInstances, "instances", c.cfg.MaxInstances, c.totals.instances, 1},
-		{LimitStoreMiB, "MiB of definitions", storeMiB, 0, 1 << 20}, {LimitGroups, "groups", c.cfg.MaxApps, 0, 1},
-		{LimitServicePorts, "service ports", c.cfg.PortMax - c.cfg.PortMin + 1, ports, 1}, {LimitServiceNames, "service names", c.cfg.MaxApps, names, 1}} {
+	}{{marathontypes.LimitApps, "apps", c.cfg.MaxApps, c.totals.apps, 1}, {marathontypes.LimitInstances, "instances", c.cfg.MaxInstances, c.totals.instances, 1},
+		{marathontypes.LimitStoreMiB, "MiB of definitions", storeMiB, 0, 1 << 20}, {marathontypes.LimitGroups, "groups", c.cfg.MaxApps, 0, 1},
+		{marathontypes.LimitServicePorts, "service ports", c.cfg.PortMax - c.cfg.PortMin + 1, ports, 1}, {marathontypes.LimitServiceNames, "service names", c.cfg.MaxApps, names, 1}} {
 		most, all := t.Share(l.of, l.limit)
 		switch more := growth[l.of]; {
 		case more <= 0:
@@ -159,7 +160,7 @@ func (c *Core) checkDeployments(h *change) *spec.Error {
 	all, t := c.cfg.MaxDeployments, h.ask.Request.Tenant
 	if t != nil {
 		own, most := 0, 0
-		most, all = t.Share(LimitDeployments, all)
+		most, all = t.Share(marathontypes.LimitDeployments, all)
 		for _, d := range c.deployments {
 			if !slices.Contains(h.conflicts, d) && d.affectsAny(t.Owns) {
 				own++
@@ -177,7 +178,7 @@ func (c *Core) checkDeployments(h *change) *spec.Error {
 
 // hostRootsFor returns the host roots of a new version. An app that is only scaled or restarted keeps
 // its roots. So does one that an operator edits, because its tenant can still change the links.
-func hostRootsFor(t *Tenant, def, from *spec.App) []string {
+func hostRootsFor(t *marathontypes.Tenant, def, from *spec.App) []string {
 	changed := from == nil || !def.SameConfig(from)
 	switch {
 	case t != nil && t.HostRoots != nil && changed:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -201,7 +201,7 @@ func TestTrial_OutlastsASlavesProbe(t *testing.T) {
 			reportHealthy := func(names ...string) {
 				for _, name := range names {
 					id := offer.TaskID(w.id(name))
-					w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Healthy: new(true)}})
+					w.tell(core.Outcome{Kind: core.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Healthy: new(true)}})
 				}
 			}
 			reportHealthy("web1", "web2")

@@ -7,7 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -16,11 +17,11 @@ import (
 // deployments, api2 has just begun its trial of 75 s, and the new instances of /web wait.
 func waitingWorld(t *testing.T, release string) *world {
 	w := servingWorld(t, `,"cpus":1,"upgradeStrategy":{"rollbackAfterSeconds":120}`)
-	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"cmd":"good","cpus":1,"healthChecks":[{}]}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Body: []byte(`{"cmd":"good","cpus":1,"healthChecks":[{}]}`)})
 	w.play("place; run api1")
 	w.live(5)
 
-	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"cmd":"new"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Body: []byte(`{"cmd":"new"}`)})
 	w.play("place; run api2")
 	w.live(5)
 	w.force(`"cmd":"new"` + release)
@@ -29,7 +30,7 @@ func waitingWorld(t *testing.T, release string) *world {
 
 // placeOnly places the instance with a name, and leaves the others waiting.
 func (w *world) placeOnly(name string) {
-	n := slices.IndexFunc(w.waits, func(t launcher.Task) bool { return string(t.Task.ID) == w.id(name) })
+	n := slices.IndexFunc(w.waits, func(t core.Task) bool { return string(t.Task.ID) == w.id(name) })
 	w.waits[0], w.waits[n] = w.waits[n], w.waits[0]
 	w.place(1)
 }
@@ -104,7 +105,7 @@ func TestTrialWait_TheNextTrialExcusesAgain(t *testing.T) {
 	w := waitingWorld(t, "")
 	w.live(80)
 	w.play("kill-done api1")
-	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"cmd":"newer"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/api", Body: []byte(`{"cmd":"newer"}`)})
 	w.placeOnly("api3")
 	w.play("run api3")
 	w.live(5)

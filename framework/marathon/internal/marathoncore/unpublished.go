@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -32,7 +33,7 @@ func declaresPort(def, from *spec.App) bool {
 
 // mustChooseAccess reports whether an app, with its defaults, would begin to serve everybody although
 // nobody said so. From is nil for a new app, and declares is the result of declaresPort.
-func mustChooseAccess(t *Tenant, def, from *spec.App, declares bool) bool {
+func mustChooseAccess(t *marathontypes.Tenant, def, from *spec.App, declares bool) bool {
 	serves := func(a *spec.App) bool {
 		return a.ServesClients() || a.Pod != nil && a.HasPorts()
 	}
@@ -49,7 +50,7 @@ func mustChooseAccess(t *Tenant, def, from *spec.App, declares bool) bool {
 }
 
 // staysUnpublished returns spec.App.Unpublished for a new definition. An app that is published stays so.
-func staysUnpublished(t *Tenant, def, from *spec.App, declares bool) bool {
+func staysUnpublished(t *marathontypes.Tenant, def, from *spec.App, declares bool) bool {
 	switch {
 	case declares || def.Access != offer.AccessDefault || def.Pod != nil:
 		return false

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"slices"
 
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
 // normalizeDraft fills in roles, users, service ports and versions, and drops unchanged apps.
-func (c *Core) normalizeDraft(f *draft, r *Request) *spec.Error {
+func (c *Core) normalizeDraft(f *draft, r *marathontypes.Request) *spec.Error {
 	tenant := r.Tenant
 	ports := draftPorts{used: map[int]bool{}, next: c.cfg.PortMin + c.portOffset}
 	for _, v := range f.apps { // map order does not affect the result
@@ -76,7 +77,7 @@ func (c *Core) normalizeDraft(f *draft, r *Request) *spec.Error {
 		if err := allowsAccess(&c.cfg, &def); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err
 		}
-		restoresAsItWas := back != 0 && (r.Do == Cancel || tenant == nil)
+		restoresAsItWas := back != 0 && (r.Do == marathontypes.Cancel || tenant == nil)
 		if !restoresAsItWas {
 			def.HostRoots = hostRootsFor(tenant, &def, from.def)
 		}
@@ -132,7 +133,7 @@ func (c *Core) dropUnchanged(f *draft, unchanged map[string]bool) {
 	}
 }
 
-func allowsAccess(cfg *Config, a *spec.App) *spec.Error {
+func allowsAccess(cfg *marathontypes.Config, a *spec.App) *spec.Error {
 	if a.Access == offer.AccessTenant && cmp.Or(a.Role, cfg.Roles[0]) == "*" {
 		return spec.Invalid("/access", "is tenant, must be cluster or anyone in the role *, which everybody shares; or give the app and its clients a role")
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
@@ -14,19 +15,19 @@ import (
 // shared, and they never change.
 
 // addresses returns the IP that the instance's slave advertises. An instance has no others.
-func (i *instance) addresses() []IPAddress {
+func (i *instance) addresses() []marathontypes.IPAddress {
 	end := strings.LastIndexByte(i.at.Address, ':')
 	if end <= 0 {
-		return []IPAddress{}
+		return []marathontypes.IPAddress{}
 	}
 	host := strings.Trim(i.at.Address[:end], "[]")
 	switch {
 	case strings.Contains(host, ":"):
-		return []IPAddress{{IPAddress: host, Protocol: "IPv6"}}
+		return []marathontypes.IPAddress{{IPAddress: host, Protocol: "IPv6"}}
 	case strings.Trim(host, "0123456789.") == "":
-		return []IPAddress{{IPAddress: host, Protocol: "IPv4"}}
+		return []marathontypes.IPAddress{{IPAddress: host, Protocol: "IPv4"}}
 	}
-	return []IPAddress{} // a name
+	return []marathontypes.IPAddress{} // a name
 }
 
 // Queued is an app whose instances wait to be started.
@@ -41,9 +42,9 @@ type Queued struct {
 	Why string
 }
 
-func (c *Core) taskOf(i *instance) Task {
-	t := Task{ID: i.id, AppID: i.app.id, Host: i.at.Hostname, Ports: nonNil(i.ports), ServicePorts: []int{}, SlaveID: i.at.Slave, State: i.state,
-		StagedAt: TimeOf(i.since), StartedAt: TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []LocalVolume{},
+func (c *Core) taskOf(i *instance) marathontypes.Task {
+	t := marathontypes.Task{ID: i.id, AppID: i.app.id, Host: i.at.Hostname, Ports: nonNil(i.ports), ServicePorts: []int{}, SlaveID: i.at.Slave, State: i.state,
+		StagedAt: TimeOf(i.since), StartedAt: TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []marathontypes.LocalVolume{},
 		Region: i.at.Domain.Region, Zone: i.at.Domain.Zone, Role: i.def().Role, Available: i.class&available != 0,
 		Outdated: i.version.configVersion != i.app.latest().configVersion}
 	t.OutdatedSecrets = c.outdatedSecrets(i)
@@ -60,25 +61,25 @@ func (c *Core) taskOf(i *instance) Task {
 		t.ServicePorts = nonNil(i.def().ServicePorts())
 	}
 	for n, v := range i.def().Persistent() {
-		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{RunSpecID: i.app.id, ContainerPath: v.Path,
+		t.LocalVolumes = append(t.LocalVolumes, marathontypes.LocalVolume{RunSpecID: i.app.id, ContainerPath: v.Path,
 			PersistenceID: launchercore.VolumeID(offer.TaskID(i.volumeTaskID()), n)})
 	}
 	for _, h := range i.health {
 		if h.alive || h.failures > 0 {
-			t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{Alive: h.alive, ConsecutiveFailures: h.failures,
+			t.HealthCheckResults = append(t.HealthCheckResults, marathontypes.HealthResult{Alive: h.alive, ConsecutiveFailures: h.failures,
 				FirstSuccess: TimeOf(h.first), LastSuccess: TimeOf(h.last), LastFailure: TimeOf(h.failed),
 				LastFailureCause: h.cause, InstanceID: i.id, TaskID: i.id})
 		}
 	}
 	if i.slaveHealth != nil {
-		t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{Alive: *i.slaveHealth, InstanceID: i.id, TaskID: i.id})
+		t.HealthCheckResults = append(t.HealthCheckResults, marathontypes.HealthResult{Alive: *i.slaveHealth, InstanceID: i.id, TaskID: i.id})
 	}
 	return t
 }
 
 // NewApp returns a view with only a definition, which may be nil.
-func NewApp(def *spec.App) App {
-	v := App{App: def, Ports: []int{}, URIs: []string{}, Deployments: []spec.Ref{}}
+func NewApp(def *spec.App) marathontypes.App {
+	v := marathontypes.App{App: def, Ports: []int{}, URIs: []string{}, Deployments: []spec.Ref{}}
 	if def != nil {
 		for _, p := range def.Served() {
 			v.Ports = append(v.Ports, p.Port)
@@ -90,11 +91,11 @@ func NewApp(def *spec.App) App {
 	return v
 }
 
-func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
+func (c *Core) appView(a *app, def *spec.App, tasks bool) marathontypes.App {
 	v := NewApp(def)
 	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(available, 0), a.versionAvailable()
 	if tasks {
-		v.Tasks = []Task{}
+		v.Tasks = []marathontypes.Task{}
 	}
 	if a.deployment != nil {
 		v.Deployments = append(v.Deployments, spec.Ref{ID: a.deployment.ID})
@@ -123,17 +124,17 @@ func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
 }
 
 // App returns an app; false if there is none.
-func (c *Core) App(id string, tasks bool) (App, bool) {
+func (c *Core) App(id string, tasks bool) (marathontypes.App, bool) {
 	a, ok := c.apps.Get(id)
 	if !ok || a.latest().def == nil {
-		return App{}, false
+		return marathontypes.App{}, false
 	}
 	return c.appView(a, a.latest().def, tasks), true
 }
 
 // Apps returns the apps and pods in a group, sorted by ID, with their tasks if tasks is set.
-func (c *Core) Apps(group string, tasks bool) []App {
-	out := []App{}
+func (c *Core) Apps(group string, tasks bool) []marathontypes.App {
+	out := []marathontypes.App{}
 	c.apps.Ascend(group, func(id string, a *app) bool {
 		if !appid.Under(id, group) {
 			return group == "/" || len(id) >= len(group) && id[:len(group)] == group
@@ -169,23 +170,23 @@ func (c *Core) Version(id string, at spec.Time) *spec.App {
 }
 
 // Task returns an instance; false if there is none.
-func (c *Core) Task(id string) (Task, bool) {
+func (c *Core) Task(id string) (marathontypes.Task, bool) {
 	i := c.instances[id]
 	if i == nil {
-		return Task{}, false
+		return marathontypes.Task{}, false
 	}
 	return c.taskOf(i), true
 }
 
-func steps(d *deployment) []Step {
-	out := []Step{}
+func steps(d *deployment) []marathontypes.Step {
+	out := []marathontypes.Step{}
 	for _, s := range d.Steps {
-		step := Step{Actions: []Action{}}
+		step := marathontypes.Step{Actions: []marathontypes.Action{}}
 		for _, k := range s {
 			if k.Pod {
-				step.Actions = append(step.Actions, Action{Action: k.Do + "Pod", Pod: k.App})
+				step.Actions = append(step.Actions, marathontypes.Action{Action: k.Do + "Pod", Pod: k.App})
 			} else {
-				step.Actions = append(step.Actions, Action{Action: k.Do + "Application", App: k.App})
+				step.Actions = append(step.Actions, marathontypes.Action{Action: k.Do + "Application", App: k.App})
 			}
 		}
 		out = append(out, step)
@@ -194,10 +195,10 @@ func steps(d *deployment) []Step {
 }
 
 // Deployments returns the running deployments, oldest first.
-func (c *Core) Deployments() []Deployment {
-	out := []Deployment{}
+func (c *Core) Deployments() []marathontypes.Deployment {
+	out := []marathontypes.Deployment{}
 	for _, d := range c.deployments {
-		v := Deployment{ID: d.ID, Version: d.Version, AffectedApps: []string{}, AffectedPods: []string{}, Steps: steps(d), CurrentActions: []CurrentAction{},
+		v := marathontypes.Deployment{ID: d.ID, Version: d.Version, AffectedApps: []string{}, AffectedPods: []string{}, Steps: steps(d), CurrentActions: []marathontypes.CurrentAction{},
 			CurrentStep: min(d.Step, len(d.Steps)), TotalSteps: len(d.Steps)}
 		pods := map[string]bool{}
 		for _, s := range d.Steps {
@@ -214,7 +215,7 @@ func (c *Core) Deployments() []Deployment {
 		}
 		if d.Step >= 1 && d.Step <= len(v.Steps) {
 			for n, k := range v.Steps[d.Step-1].Actions {
-				now := CurrentAction{Action: k, ReadinessCheckResults: []*Readied{}}
+				now := marathontypes.CurrentAction{Action: k, ReadinessCheckResults: []*marathontypes.Readied{}}
 				if a, ok := c.apps.Get(d.Steps[d.Step-1][n].App); ok {
 					now.ReadinessCheckResults = append(now.ReadinessCheckResults, c.appView(a, nil, false).ReadinessCheckResults...)
 					now.TrialSecondsLeft = c.trialSecondsLeft(a)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
@@ -39,7 +39,7 @@ func (c *Core) beginHold(a *app, q *volumeRequest) *hold {
 		return k
 	}
 	i := &instance{id: appid.Safe(a.id) + "." + c.uuid(), app: a, version: a.latest()}
-	var t launcher.Task
+	var t core.Task
 	if def := i.def(); def.Pod == nil {
 		t = def.Task(i.id, nil)
 		t.Set = i.version.set()
@@ -47,7 +47,7 @@ func (c *Core) beginHold(a *app, q *volumeRequest) *hold {
 		i.parts = newParts(i)
 		t = c.partTask(i.volumeOwner())
 	}
-	t.VolumesOnly, t.Slave, t.Lineage, t.Retry = true, q.Slave, "", &launcher.Retry{Losses: launcher.Never}
+	t.VolumesOnly, t.Slave, t.Lineage, t.Retry = true, q.Slave, "", &core.Retry{Losses: core.Never}
 	origin := i.version.origin()
 	origin.CopyOf = q.ID
 	source, _ := a.volumeRecord(q.ID)
@@ -88,12 +88,12 @@ func (c *Core) endHold(k *hold) {
 }
 
 // handleTargetOutcome follows the placement of a target, and returns the changes to store.
-func (c *Core) handleTargetOutcome(k *hold, o *launcher.Outcome) []Change {
+func (c *Core) handleTargetOutcome(k *hold, o *core.Outcome) []Change {
 	switch o.Kind {
-	case launcher.Launching:
+	case core.Launching:
 		k.target.Slave = o.Placed.Slave
 		return []Change{entry(targetPrefix+k.target.ID, k.target)}
-	case launcher.Ended:
+	case core.Ended:
 		delete(c.targets, k.target.ID)
 		k.placing = false
 		if k.target.Slave == "" {

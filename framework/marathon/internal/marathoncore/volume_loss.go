@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -125,7 +125,7 @@ func (c *Core) volumeProblems(a *app) []offer.Problem {
 }
 
 // noteNotResized records why a launch has left the instance's volumes at their old sizes, if it has.
-func (c *Core) noteNotResized(i *instance, launching *launcher.Outcome) {
+func (c *Core) noteNotResized(i *instance, launching *core.Outcome) {
 	if i.notResized = launching.Why; i.notResized != "" {
 		c.markDirty(i.app)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -144,7 +145,7 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 		return false, c.deleteVolumes(h, k, q)
 	}
 	c.renewHold(k, q.Stop)
-	h.result.Hold = &Hold{Stopped: k.stop && a.idleVolume(k.id) != nil}
+	h.result.Hold = &marathontypes.Hold{Stopped: k.stop && a.idleVolume(k.id) != nil}
 	if k.target != nil {
 		h.result.Hold.Target = k.target.ID
 		if !k.placing {

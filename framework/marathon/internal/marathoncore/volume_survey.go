@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -115,14 +115,14 @@ func (c *Core) reconcileVolumes(a *app) {
 }
 
 // finishDiscard follows WipeIfEmpty, and returns the changes to store.
-func (c *Core) finishDiscard(o *launcher.Outcome) []Change {
+func (c *Core) finishDiscard(o *core.Outcome) []Change {
 	a, _ := c.ownerOfTask(o.Task)
 	if a == nil || a.idleVolume(string(o.Task)) == nil {
 		return nil
 	}
 	h := a.idleVolume(string(o.Task))
 	c.markDirty(a)
-	if o.Kind == launcher.Wiped {
+	if o.Kind == core.Wiped {
 		a.dropIdleVolume(h)
 		return nil
 	}

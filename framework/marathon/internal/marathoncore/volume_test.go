@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 )
 
 // The fixture is a store as this package wrote it when it first recorded lost volumes: /cache has
@@ -61,7 +63,7 @@ func TestScaleIn_AnotherRequestEndsTheWait(t *testing.T) {
 	for instances, staying := range map[string]int{"0": 0, "2": 2} {
 		w := grownDatabase(t)
 		w.play("kill-done db3; pass 5s")
-		w.request(Request{Do: Patch, ID: "/db", Force: true, Body: []byte(`{"instances":` + instances + `}`)})
+		w.request(marathontypes.Request{Do: marathontypes.Patch, ID: "/db", Force: true, Body: []byte(`{"instances":` + instances + `}`)})
 		require.Equal(t, staying, w.c.appOf("/db").count(0, terminating|evacuating))
 		require.Zero(t, w.c.appOf("/db").count(evacuating, terminating))
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -19,7 +20,7 @@ func newDatabase(t *testing.T) (w *world, do func(cmd, input string, args ...str
 }
 
 func newDatabaseOnLoss(t *testing.T, onLoss string) (w *world, do func(cmd, input string, args ...string) string) {
-	w = newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w = newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "db"}})
 	w.begin()
 	do = func(cmd, input string, args ...string) string {
 		d := &datadriven.TestData{Cmd: cmd, Input: input}
@@ -89,7 +90,7 @@ func TestProblems_AVolumeThatKeptItsSize(t *testing.T) {
 	w, do := newDatabase(t)
 	id := offer.TaskID(w.id("db1"))
 	w.waits = nil
-	w.tell(launcher.Outcome{Kind: launcher.Launching, Task: id, Placed: launcher.Placed{Task: id, Attempt: 1, Slave: "s"}, Why: "slave old cannot"})
+	w.tell(core.Outcome{Kind: core.Launching, Task: id, Placed: core.Placed{Task: id, Attempt: 1, Slave: "s"}, Why: "slave old cannot"})
 	do("run", "db1")
 	w.pass(5 * time.Second)
 	require.Len(t, w.c.problems, 1)
@@ -162,12 +163,12 @@ func TestOnLoss_TheLatestVersionDecides(t *testing.T) {
 func TestOnLoss_ChangesInAPodWithoutARestart(t *testing.T) {
 	const body = `{"id":"/p","role":"db","volumes":[{"name":"v","persistent":{"size":10,"onLoss":%q}}],
 		"containers":[{"name":"db","exec":{"command":{"shell":"serve"}},"volumeMounts":[{"name":"v","mountPath":"data"}]}]}`
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w := newWorld(t, marathontypes.Config{Seed: 1, Roles: []string{"*", "db"}})
 	w.begin()
-	require.Contains(t, w.request(Request{Do: CreatePod, Body: fmt.Appendf(nil, body, "wait")}), "launch")
+	require.Contains(t, w.request(marathontypes.Request{Do: marathontypes.CreatePod, Body: fmt.Appendf(nil, body, "wait")}), "launch")
 	first := w.c.latest("/p")
 
-	w.request(Request{Do: PutPod, ID: "/p", Force: true, Body: fmt.Appendf(nil, body, "restart")})
+	w.request(marathontypes.Request{Do: marathontypes.PutPod, ID: "/p", Force: true, Body: fmt.Appendf(nil, body, "restart")})
 	require.Equal(t, first.configVersion, w.c.latest("/p").configVersion)
 	require.Equal(t, "restart", w.c.latest("/p").def.Pod.Volumes[0].Persistent.OnLoss)
 	require.Equal(t, "wait", first.def.Pod.Volumes[0].Persistent.OnLoss)

@@ -7,7 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/core"
+	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -24,13 +25,13 @@ func (w *world) listZones(zones string) {
 
 // runInZones starts /web with one instance for each letter.
 func runInZones(t *testing.T, constraints, zones string) *world {
-	w := newWorld(t, Config{Seed: 1})
+	w := newWorld(t, marathontypes.Config{Seed: 1})
 	w.begin()
-	w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"/web","cmd":"x","instances":%d,"constraints":[%s]}`, len(zones), constraints)})
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: fmt.Appendf(nil, `{"id":"/web","cmd":"x","instances":%d,"constraints":[%s]}`, len(zones), constraints)})
 	for n, task := range w.waits {
 		id, zone := task.Task.ID, zones[n:n+1]
-		at := launcher.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(zone), Hostname: zone, Domain: offer.Domain{Zone: zone}, Ports: []uint64{31000}}
-		w.tell(launcher.Outcome{Kind: launcher.Launching, Task: id, Placed: at})
+		at := core.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(zone), Hostname: zone, Domain: offer.Domain{Zone: zone}, Ports: []uint64{31000}}
+		w.tell(core.Outcome{Kind: core.Launching, Task: id, Placed: at})
 		w.status(string(id), offer.Running)
 	}
 	w.waits = nil
@@ -70,7 +71,7 @@ func TestUneven_WhichAppsAreReported(t *testing.T) {
 }
 
 func TestUneven_LastsFromTenMinutesUntilARequest(t *testing.T) {
-	for _, verb := range []Verb{Restart, Delete} {
+	for _, verb := range []marathontypes.Verb{marathontypes.Restart, marathontypes.Delete} {
 		w := runInZones(t, byZone, "aab")
 		w.listZones("abc")
 		w.pass(10 * time.Minute)
@@ -82,7 +83,7 @@ func TestUneven_LastsFromTenMinutesUntilARequest(t *testing.T) {
 		require.Equal(t, `has 2 instances in @zone "a", but 0 in "c"`, w.c.problems[0].Message)
 		require.Contains(t, w.c.problems[0].Advice, "meros apps restart /web")
 
-		w.request(Request{Do: verb, ID: "/web"})
+		w.request(marathontypes.Request{Do: verb, ID: "/web"})
 		w.pass(problemInterval)
 		require.Empty(t, w.c.problems)
 	}
@@ -91,7 +92,7 @@ func TestUneven_LastsFromTenMinutesUntilARequest(t *testing.T) {
 func TestUneven_OtherProblemsComeFirst(t *testing.T) {
 	w := runInZones(t, byZone, "aab")
 	w.listZones("abc")
-	w.request(Request{Do: Create, Body: []byte(`{"id":"/x","cmd":"x"}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Create, Body: []byte(`{"id":"/x","cmd":"x"}`)})
 	w.pass(12 * time.Minute)
 	require.Len(t, w.c.problems, 2)
 	require.Equal(t, "service-uneven", w.c.problems[1].Code)
@@ -106,7 +107,7 @@ func TestZones_DoesWithoutExactlyOneGroup(t *testing.T) {
 	}
 	require.Zero(t, groupsAfter("ab", 2*time.Minute), "nothing waits")
 
-	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":6}`)})
+	w.request(marathontypes.Request{Do: marathontypes.Put, ID: "/web", Body: []byte(`{"instances":6}`)})
 	for _, zones := range []string{"", "a", "abc"} {
 		require.Zero(t, groupsAfter(zones, 2*time.Minute), zones)
 	}
@@ -118,7 +119,7 @@ func TestZones_DoesWithoutExactlyOneGroup(t *testing.T) {
 func TestZones_AFailoverIsNoBlockage(t *testing.T) {
 	w := runInZones(t, byZone, "abc")
 	zones := &w.c.appOf("/web").zones
-	w.request(Request{Do: Restart, ID: "/web"})
+	w.request(marathontypes.Request{Do: marathontypes.Restart, ID: "/web"})
 	w.step(Apart{Now: true})
 	w.pass(time.Minute)
 	require.Equal(t, map[string]int{"@zone": 3}, zones.groups, "without a list, those of its instances")

@@ -1,3 +1,0 @@
-package core_test
-
-import _ "github.com/meros-project/meros/internal/testutil/fixedseed"

@@ -1,2 +1,0 @@
-// This file keeps these scenarios out of the module's zip, which omits nested modules.
-module github.com/meros-project/meros/framework/chronos/internal/core/testdata

@@ -1,2 +1,0 @@
-// This file keeps these fixtures out of the module's zip, which omits nested modules.
-module github.com/meros-project/meros/framework/controller/internal/core/testdata
