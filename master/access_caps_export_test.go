@@ -5,14 +5,13 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
 // Stall stops the leader's core until resume is called.
 func (m *Master) Stall(ctx context.Context) (resume func()) {
 	stalled, resumed := make(chan struct{}), make(chan struct{})
-	m.current.Load().operate(ctx, "", message.Operate{Verb: message.VerbReactivate, Slave: "nobody"}, func(*offer.Refusal) {
+	m.current.Load().operate(ctx, "", message.Operate{Verb: message.VerbReactivate, Slave: "nobody"}, func(error) {
 		close(stalled)
 		<-resumed
 	})

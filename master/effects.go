@@ -113,7 +113,11 @@ func (ep *epoch) runCallbacks() {
 		ep.expireView() // the operator's next query must show the change
 	}
 	for _, answer := range ep.answers {
-		answer.done(answer.refusal)
+		if answer.refusal == nil { // as an error, a nil pointer would not be nil
+			answer.done(nil)
+		} else {
+			answer.done(answer.refusal)
+		}
 	}
 	clear(ep.answers)
 	ep.answers = ep.answers[:0]
@@ -127,7 +131,7 @@ func (ep *epoch) runCallbacks() {
 
 // answered is an operator's call whose outcome is known.
 type answered struct {
-	done    func(*offer.Refusal)
+	done    func(error)
 	refusal *offer.Refusal
 }
 

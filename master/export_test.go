@@ -8,7 +8,6 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer"
 )
 
 // Books checks every invariant of the leading core and prints its state. It runs where the core does: as the answer of a call that changes
@@ -19,7 +18,7 @@ func (m *Master) Books(ctx context.Context) (state string, err error) {
 		return "", errors.New("this master does not lead")
 	}
 	done := make(chan struct{})
-	ep.operate(ctx, "", message.Operate{Verb: message.VerbReactivate, Slave: "nobody"}, func(*offer.Refusal) {
+	ep.operate(ctx, "", message.Operate{Verb: message.VerbReactivate, Slave: "nobody"}, func(error) {
 		defer close(done)
 		if err = ep.core.Check(); err == nil {
 			state = ep.core.Describe()

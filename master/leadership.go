@@ -68,7 +68,7 @@ type epoch struct {
 	mu      sync.Mutex
 	closed  bool
 	conns   map[mastercore.ConnID]*conn
-	calls   map[uint64]func(*offer.Refusal) // operators' calls by token
+	calls   map[uint64]func(error) // operators' calls by token
 	lastTok uint64
 
 	// The remaining fields collect the work of one call of perform.
@@ -108,7 +108,7 @@ func (s steppable) Step(now time.Time, ev mastercore.Event, out []mastercore.Eff
 func newEpoch(m *Master, term election.Term) *epoch {
 	view := m.fsm.view()
 	ep := &epoch{m: m, term: term, log: m.log.With("reign", term.Reign()), cluster: view.ClusterID(),
-		conns: map[mastercore.ConnID]*conn{}, calls: map[uint64]func(*offer.Refusal){}, explainRequests: make(chan *explainRequest, maxExplainRequests),
+		conns: map[mastercore.ConnID]*conn{}, calls: map[uint64]func(error){}, explainRequests: make(chan *explainRequest, maxExplainRequests),
 		holdRequests: make(chan chan hold.Report, 1),
 		poolCalls:    make(chan poolCall)}
 	clock := m.clock()
@@ -206,8 +206,8 @@ func (ep *epoch) quarantine(ev mastercore.Received) {
 }
 
 // lostLeadership is the answer to a change that a later leader may still commit.
-func lostLeadership() *offer.Refusal {
-	return offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; "+doubt.Unknown)
+func lostLeadership() error {
+	return doubt.Mark(offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; "+doubt.Unknown))
 }
 
 // end fails the pending operator calls, and closes each connection after sending it the new leader.
@@ -258,7 +258,7 @@ func (ep *epoch) envelope(m message.Message) message.Envelope {
 
 // operate queues an operator's call. It calls answer exactly once, at the latest when the epoch
 // ends.
-func (ep *epoch) operate(ctx context.Context, principal string, call message.Operate, answer func(*offer.Refusal)) {
+func (ep *epoch) operate(ctx context.Context, principal string, call message.Operate, answer func(error)) {
 	if refusal := ep.checkLaterSlaves(call); refusal != nil {
 		answer(refusal)
 		return
@@ -268,7 +268,7 @@ func (ep *epoch) operate(ctx context.Context, principal string, call message.Ope
 		answer(refusalOf(err))
 		return
 	}
-	done := func(refusal *offer.Refusal) {
+	done := func(refusal error) {
 		release()
 		if refusal == nil {
 			ep.m.logDestruction(ctx, call)
@@ -291,7 +291,7 @@ func (ep *epoch) operate(ctx context.Context, principal string, call message.Ope
 	}
 }
 
-func (ep *epoch) answer(token uint64, refusal *offer.Refusal) {
+func (ep *epoch) answer(token uint64, refusal error) {
 	ep.mu.Lock()
 	done := ep.calls[token]
 	delete(ep.calls, token)

@@ -193,7 +193,7 @@ func (d *poolDriver) perform(effects []poolcore.Effect) {
 		case poolcore.Operate:
 			select {
 			case d.operations <- struct{}{}:
-				d.ep.operate(d.ctx, "", e.Call, func(*offer.Refusal) { <-d.operations })
+				d.ep.operate(d.ctx, "", e.Call, func(error) { <-d.operations })
 			default:
 			}
 		case poolcore.Supply:

@@ -334,11 +334,13 @@ func (r *reign) guardAuthorize(authorize func(marathontypes.Claim) *spec.Error) 
 var errNobody = marathoncore.Errorf(503, "This instance is not the leader. Try again in a moment; in Go, a marathon.Client finds the leader.")
 
 func deposedInDoubt() *Error {
-	return marathoncore.Errorf(503, "This instance is no longer the leader. The request may have been %s.", doubt.CarriedOut)
+	return &Error{Status: 503, OutcomeUnknown: true,
+		Message: fmt.Sprintf("This instance is no longer the leader. The request may have been %s.", doubt.CarriedOut)}
 }
 
 func timedOutInDoubt(cause error) *Error {
-	return marathoncore.Errorf(503, "The request timed out and may still be %s: %v", doubt.CarriedOut, cause)
+	return &Error{Status: 503, OutcomeUnknown: true,
+		Message: fmt.Sprintf("The request timed out and may still be %s: %v", doubt.CarriedOut, cause)}
 }
 
 // Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/doubt"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/master/client"
 )
@@ -54,7 +54,7 @@ func withDoubt(err error) error {
 }
 
 func asDoubt(err error) error {
-	if !strings.Contains(err.Error(), doubt.Unknown) {
+	if !phrase.OutcomeUnknown.In(err.Error()) {
 		err = fmt.Errorf("%w; %s", err, doubt.Unknown)
 	}
 	return volumeapi.Mark(err, &client.Error{Address: "volumes", Status: http.StatusGatewayTimeout, Message: err.Error()})

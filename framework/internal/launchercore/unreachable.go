@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -142,7 +143,7 @@ func (c *Core) replaceUnreachable(m *member) {
 	st := offer.Status{TaskID: m.at.Task, SlaveID: m.at.Slave, State: m.state, UnreachableTime: m.unreachableSince, Time: c.now}
 	cancelled := u.killed && u.gated && m.task.Task.Lease == 0
 	if m.mayAbandon() || cancelled {
-		st.State, st.Message = offer.Killed, "its slave does not answer; the task may still run, and is killed when the slave returns"
+		st.State, st.Message = offer.Killed, phrase.UnconfirmedKill.String()
 	}
 	if ends {
 		c.endMember(m, &st)

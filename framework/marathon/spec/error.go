@@ -18,6 +18,9 @@ type Error struct {
 	Message     string    `json:"message"`
 	Details     []Problem `json:"details,omitempty"`
 	Deployments []Ref     `json:"deployments,omitempty"` // those that are in the way
+
+	// OutcomeUnknown is set by Marathon.Call and Do if the request may have been carried out after all.
+	OutcomeUnknown bool `json:"-"`
 }
 
 // A Ref names a deployment.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/visibility"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
@@ -137,7 +138,7 @@ func buildTask(q *request) (any, error) {
 		if p.CanRead {
 			return message
 		}
-		return history.WithoutStderr(message)
+		return phrase.WithoutStderr(message)
 	}
 	if t.State.Terminal() || t.State == offer.Unreachable {
 		if p.Outcome = visible(t.Status.Message); p.Outcome == "" && t.Status.Exit != nil {

@@ -95,7 +95,7 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request, kind mesosv1.Op
 		var refused *offer.Refusal
 		code, text := http.StatusServiceUnavailable, err.Error()
 		if errors.As(err, &refused) {
-			inDoubt := doubt.InAnswer(statusOf(err), nil, refused.Message) // a redirect would repeat the change
+			inDoubt := errors.Is(err, doubt.Err) // a redirect would repeat the change
 			if refused.Reason == offer.ReasonNotLeader && !inDoubt {
 				h.redirect(w, r)
 				return

@@ -2,25 +2,25 @@
 // whether a client may repeat it. In Go, the error of such a request matches [Err]. Over HTTP, a
 // server marks its answer with [Announce], and a client reads it with [InAnswer].
 //
-// Released clients know no header, and released servers send none. So servers keep their statuses for
-// ever, and build the message from [Unknown] or [CarriedOut] unless the status is 502 or 504.
+// Release 14 reads the message if the header is missing. So servers keep their statuses, and build the
+// message from [Unknown] or [CarriedOut] unless the status is 502 or 504.
 package doubt
 
 import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
+
+	"github.com/meros-project/meros/internal/base/phrase"
 )
 
 const (
 	// Header marks an answer in doubt. Proxies pass it on.
 	Header = "Meros-Outcome-Unknown"
 
-	// Unknown is one of the two phrases that released clients search messages for.
-	Unknown = "the outcome is unknown"
-	// CarriedOut is the other.
-	CarriedOut = "carried out"
+	// Unknown and CarriedOut are the two ways for a message to say so.
+	Unknown    = string(phrase.OutcomeUnknown)
+	CarriedOut = string(phrase.CarriedOut)
 )
 
 // Err is matched by the error of a request that may have been carried out.
@@ -45,13 +45,12 @@ func InAnswer(status int, header http.Header, message string) bool {
 	case status == http.StatusBadGateway, status == http.StatusGatewayTimeout:
 		return true
 	}
-	return header.Get(Header) != "" || strings.Contains(message, Unknown) || strings.Contains(message, CarriedOut)
+	return header.Get(Header) != "" || phrase.OutcomeUnknown.In(message) || phrase.CarriedOut.In(message)
 }
 
-// Announce sets Header if a server that answers err with this status is in doubt. Public error types
-// such as offer.Refusal cannot be marked without changing what callers get, so their words count too.
+// Announce sets Header if a server that answers err with this status is in doubt.
 func Announce(header http.Header, status int, err error) {
-	if errors.Is(err, Err) || InAnswer(status, nil, err.Error()) {
+	if errors.Is(err, Err) || InAnswer(status, nil, "") {
 		header.Set(Header, "true")
 	}
 }

@@ -47,7 +47,7 @@ func TestAnnounce_FollowsTheMarkThroughAnyWording(t *testing.T) {
 	plain := errors.New("no answer")
 	assert.False(t, announced(plain))
 	assert.True(t, announced(fmt.Errorf("set a quota: %w", doubt.Mark(plain))))
-	assert.True(t, announced(errors.New("it may have been carried out")))
+	assert.False(t, announced(errors.New(`cannot read the job "carried out"`)))
 }
 
 func TestBecause_KeepsTheCause(t *testing.T) {

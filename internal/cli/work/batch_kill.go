@@ -3,24 +3,24 @@ package work
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
-// A launcher stores unconfirmedKill when it gives up on a kill, and never changes the record.
+// A launcher stores phrase.UnconfirmedKill when it gives up on a kill, and never changes the record.
+// These replace it.
 const (
-	unconfirmedKill = "its slave does not answer; the task may still run, and is killed when the slave returns"
-	confirmedKill   = "its slave did not answer at first; it has returned, and the task has ended"
-	resumedKill     = "its slave did not answer at first, and has returned"
+	confirmedKill = "its slave did not answer at first; it has returned, and the task has ended"
+	resumedKill   = "its slave did not answer at first, and has returned"
 )
 
 // reviewUnconfirmedKills rewords the warnings about tasks that are now known to have ended.
 func (r *resolver) reviewUnconfirmedKills(j *job.Job) {
-	inDoubt := func(a job.Attempt) bool { return strings.Contains(a.Error, unconfirmedKill) }
+	inDoubt := func(a job.Attempt) bool { return phrase.UnconfirmedKill.In(a.Error) }
 	if r.master == nil || !slices.ContainsFunc(j.History, inDoubt) {
 		return
 	}
@@ -33,11 +33,11 @@ func (r *resolver) reviewUnconfirmedKills(j *job.Job) {
 
 	for i, a := range j.History {
 		if inDoubt(a) && r.hasEnded(a) {
-			j.History[i].Error = strings.Replace(a.Error, unconfirmedKill, confirmedKill, 1)
+			j.History[i].Error = phrase.UnconfirmedKill.Replace(a.Error, confirmedKill)
 		}
 	}
 	if !slices.ContainsFunc(j.History, inDoubt) {
-		j.Error = strings.Replace(j.Error, unconfirmedKill, confirmedKill, 1)
+		j.Error = phrase.UnconfirmedKill.Replace(j.Error, confirmedKill)
 	}
 }
 
@@ -58,7 +58,7 @@ func (r *resolver) hasEnded(a job.Attempt) bool {
 // which a list lacks, and so does not say whether the kills are over.
 func (r *resolver) noteReturnedSlaves(jobs []job.Job) {
 	inDoubt := func(j job.Job) bool {
-		return j.State.Ended() && len(j.Hosts) > 0 && strings.Contains(j.Error, unconfirmedKill)
+		return j.State.Ended() && len(j.Hosts) > 0 && phrase.UnconfirmedKill.In(j.Error)
 	}
 	if r.master == nil || !slices.ContainsFunc(jobs, inDoubt) {
 		return
@@ -71,9 +71,9 @@ func (r *resolver) noteReturnedSlaves(jobs []job.Job) {
 			continue
 		}
 
-		j.Error = strings.Replace(j.Error, unconfirmedKill, resumedKill, 1)
+		j.Error = phrase.UnconfirmedKill.Replace(j.Error, resumedKill)
 		if n := len(j.History); n > 0 {
-			j.History[n-1].Error = strings.Replace(j.History[n-1].Error, unconfirmedKill, resumedKill, 1)
+			j.History[n-1].Error = phrase.UnconfirmedKill.Replace(j.History[n-1].Error, resumedKill)
 		}
 	}
 }

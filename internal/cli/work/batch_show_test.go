@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -69,6 +70,7 @@ func TestBatchShow_DropsItsWarningOnceTheSlaveIsBack(t *testing.T) {
 		cmd := &cobra.Command{}
 		cmd.SetOut(&out)
 		cmd.SetContext(t.Context())
+		unconfirmedKill := phrase.UnconfirmedKill.String()
 		j := job.Job{ID: "j", State: job.Cancelled, Error: unconfirmedKill, History: []job.Attempt{{Task: "j", Slave: "s-1", Error: unconfirmedKill}}}
 		(&resolver{restSession: &restSession{master: master}, cmd: cmd}).reviewUnconfirmedKills(&j)
 		require.NoError(t, printBatchJob(cmd, j))

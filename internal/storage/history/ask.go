@@ -5,10 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -138,7 +138,7 @@ func Ask(ctx context.Context, q *Query, peers []Peer, known []Record) (Result, e
 	for i := range result.Records {
 		if r := &result.Records[i]; !access.Can(ctx, access.ReadTask, r.Object()) {
 			r.Command = "" // it may say as much as the output does
-			r.Message = WithoutStderr(r.Message)
+			r.Message = phrase.WithoutStderr(r.Message)
 		}
 	}
 	for _, s := range sources {
@@ -227,11 +227,4 @@ func withoutRepeats(records []Record) []Record {
 		seen[run] = true
 		return repeated
 	})
-}
-
-// WithoutStderr returns a status message for a caller who may not read the task's output. A slave
-// appends the end of the stderr of an executor that failed to start.
-func WithoutStderr(message string) string {
-	rest, _, _ := strings.Cut(message, "; stderr: ")
-	return rest
 }

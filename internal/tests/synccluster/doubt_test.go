@@ -23,6 +23,7 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 		viaFollower bool
 		late        bool // the fault comes when the follower has connected, and sends the body
 		direct      bool // the change is committed without the core
+		mesos       bool // it is a call of Mesos' operator API, which redirects what was not done
 		timeout     time.Duration
 		status      int
 		words       string
@@ -31,6 +32,8 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 		"Deposed": {fault: cutOff, timeout: time.Minute,
 			status: http.StatusServiceUnavailable, words: "the outcome is unknown", inDoubt: true},
 		"DeposedWithoutTheCore": {fault: cutOff, direct: true, timeout: time.Minute,
+			status: http.StatusServiceUnavailable, words: "the outcome is unknown", inDoubt: true},
+		"DeposedInMesosCall": {fault: cutOff, mesos: true, timeout: time.Minute,
 			status: http.StatusServiceUnavailable, words: "the outcome is unknown", inDoubt: true},
 		"TimedOut": {fault: cutOff, timeout: 50 * time.Millisecond,
 			status: http.StatusGatewayTimeout, words: "the outcome is unknown", inDoubt: true},
@@ -67,6 +70,9 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 				path, body := "/operate", `{"verb": "weight", "role": "a", "weight": 3}`
 				if tc.direct {
 					path, body = "/tokens", `{"life_s": 600}`
+				}
+				if tc.mesos {
+					path, body = "/api/v1", `{"type": "UPDATE_WEIGHTS", "update_weights": {"weight_infos": [{"role": "a", "weight": 3}]}}`
 				}
 				var sent io.Reader = strings.NewReader(body)
 				if tc.late { // a follower reads the first 64 KiB before it connects

@@ -2,9 +2,9 @@ package queue
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -54,7 +54,7 @@ func mayStillRun(state, message string) bool {
 	case offer.Unreachable.String(), offer.Unknown.String(), offer.Lost.String():
 		return true
 	case offer.Killed.String():
-		return strings.Contains(message, "may still run")
+		return phrase.UnconfirmedKill.In(message)
 	}
 	return false
 }

@@ -1,0 +1,18 @@
+package phrase
+
+// Stored messages have these phrases, so they are a part of the stored formats.
+const (
+	// Stderr precedes the output of an executor that failed to start. Histories, jobs and problems keep
+	// that message, and hide what follows from callers who may not read the task's output.
+	Stderr fixed = "; stderr: "
+
+	// UnconfirmedKill marks a killed attempt that a new leader must kill again. The record's reason
+	// cannot say that, because it may have to say why the job was killed.
+	UnconfirmedKill fixed = "its slave does not answer; the task may still run, and is killed when the slave returns"
+)
+
+// WithoutStderr returns a status message for a caller who may not read the task's output.
+func WithoutStderr(message string) string {
+	rest, _, _ := Stderr.Cut(message)
+	return rest
+}
