@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -83,6 +84,10 @@ func catchPanic(err *error) {
 func (s *Session) handle(ctx context.Context, ex Executor, m message.Message) (err error) {
 	defer catchPanic(&err)
 	switch m := m.(type) {
+	case *message.ExecutorSubscribed:
+		if x, ok := ex.(executorhost.Rejoiner); ok && s.trusted {
+			x.Rejoined()
+		}
 	case *message.ExecutorLaunch:
 		tasks := s.remember(m.Tasks)
 		if !s.trusted {

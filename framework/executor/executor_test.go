@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -186,6 +187,34 @@ func TestWhatTheSlaveHasNotTakenOverIsToldAgain(t *testing.T) {
 	require.Equal(t, offer.TaskID("c"), take(t, "a launch", launched), "what was launched is not launched again")
 	cancel()
 	require.NoError(t, take(t, "the end", done))
+}
+
+type rejoiner struct {
+	funcs
+	executorhost.Trusted
+	events chan string
+}
+
+func (r rejoiner) Rejoined() { r.events <- "rejoined" }
+
+func TestRun_ReportsTheSlavesReturnBeforeItsOrders(t *testing.T) {
+	cfg := config(t)
+	events := make(chan string, 10)
+	start(t, cfg, rejoiner{events: events, funcs: funcs{message: func(_ *Session, data []byte) error {
+		events <- string(data)
+		return nil
+	}}})
+
+	for _, want := range [][]string{{"order"}, {"rejoined", "order"}} {
+		slave := newSlave(t, cfg.Socket)
+		c := take(t, "a connection", slave.conn)
+		send(t, c, &message.ExecutorSubscribed{Executor: offer.Executor{ID: "e-1"}})
+		send(t, c, &message.ExecutorMessage{Data: []byte("order")})
+		for _, event := range want {
+			require.Equal(t, event, take(t, event, events))
+		}
+		slave.stop()
+	}
 }
 
 // An executor that has had much to say while its slave was away gets back to it. The slave has at most a part of it at one time.

@@ -177,15 +177,17 @@ func (s *Session) attend(ctx context.Context, queue chan<- message.Message) (wel
 			switch m := e.Message.(type) {
 			case *message.ExecutorSubscribed:
 				welcomed = true
-				s.welcomed(m)
+				if isFirst := s.welcomed(m); isFirst {
+					continue
+				}
 			case *message.ExecutorAck:
 				s.acknowledged(m)
-			default:
-				select {
-				case queue <- m:
-				case <-ctx.Done():
-					return welcomed, ctx.Err()
-				}
+				continue
+			}
+			select {
+			case queue <- e.Message:
+			case <-ctx.Done():
+				return welcomed, ctx.Err()
 			}
 		}
 		s.flush() // acknowledgements make room

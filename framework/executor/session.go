@@ -276,10 +276,12 @@ func (s *Session) disconnected() {
 	s.conn = nil
 }
 
-func (s *Session) welcomed(m *message.ExecutorSubscribed) {
+func (s *Session) welcomed(m *message.ExecutorSubscribed) (isFirst bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	isFirst = s.info.ID == ""
 	s.slave, s.fw, s.info = m.Slave, m.Framework, m.Executor
+	return isFirst
 }
 
 // waiting returns how many updates the slave has not taken over, and a channel that is closed when that changes.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
@@ -475,6 +476,34 @@ func TestSlots_Deploy(t *testing.T) {
 			}
 		}
 		require.Positive(s.t, newInSlots)
+	})
+}
+
+// The launcher's open slots may outlast a quick restart of their slave, which may have brought a new build.
+func TestSlots_TakeNoCallAfterTheSlavesReturn(t *testing.T) {
+	withBursts(t, frameworktest.Config{}, func(s *burstSite) {
+		s.enqueue(s.quickCalls(s.chore, "quick", 3000))
+		s.Until(time.Minute, func() bool { return s.turns() > 100 })
+		older := map[offer.TaskID]bool{}
+		for _, life := range s.slots {
+			older[life.task.ID] = true
+		}
+		for _, p := range s.workers {
+			p.worker.(executorhost.Rejoiner).Rejoined()
+		}
+		returned := s.Now()
+		require.NoError(s.t, s.breaches(true))
+
+		laterTurns := 0
+		for _, id := range s.submitted {
+			at := s.ended[id].Placed
+			if older[at.Slot] {
+				require.False(s.t, s.runsOf(id)[0].began.After(returned), id)
+			} else if at.Turn > 1 {
+				laterTurns++
+			}
+		}
+		require.Positive(s.t, laterTurns, "slots come back")
 	})
 }
 

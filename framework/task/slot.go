@@ -75,10 +75,20 @@ func (x *slot) hasTimeFor(delay time.Duration) bool {
 	return x.limit.IsZero() || x.timeout > 0 && time.Until(x.limit) >= delay+x.timeout
 }
 
-// takesCallAfter reports whether a slot is still young, and has the time for a call that begins after
-// a delay.
-func (x *slot) takesCallAfter(delay time.Duration) bool {
-	return time.Since(x.opened) < warmcall.MaxSlotAge && x.hasTimeFor(delay)
+// takesCall reports whether a slot is still young, and has the time for a call that begins after a delay.
+// No slot from before the slave's return does: the slave may have a new build, which the launcher learns
+// only from its next grant. The launch of such a slot can still arrive after the return.
+func (w *worker) takesCall(x *slot, delay time.Duration) bool {
+	isYoung := time.Since(x.opened) < warmcall.MaxSlotAge
+	mayBeOutdated := time.Since(w.rejoinedAt) < warmcall.MaxSlotAge
+	return isYoung && !mayBeOutdated && x.hasTimeFor(delay)
+}
+
+// Rejoined implements executorhost.Rejoiner.
+func (w *worker) Rejoined() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.rejoinedAt = time.Now()
 }
 
 // takeOrders carries out a message with a list of entries. It may be late, or repeated.
@@ -102,7 +112,7 @@ func (w *worker) takeOrder(x *slot, e *warmcall.Entry) {
 		x.lastEnd = warmcall.Entry{Kind: warmcall.Closed, Turn: x.turn}
 		w.endIdle(x, offer.Finished)
 	case !isCall || e.Number != x.turn.Number+1:
-	case !x.takesCallAfter(0): // the message is late, or the process was frozen
+	case !w.takesCall(x, 0): // as when the message is late, or the process was frozen
 		w.endIdle(x, offer.Finished)
 	default:
 		x.idleTimer.Stop()
@@ -116,7 +126,7 @@ func (w *worker) takeOrder(x *slot, e *warmcall.Entry) {
 func (w *worker) endTurn(c *warmCall, result []byte, r *envelope.Report) (mustSend bool) {
 	x, st := c.slot, statusOf(c.attempt.id, result, r)
 	x.call = nil
-	if x.ending || !x.takesCallAfter(nextTurnTakes) || !endsWell(r) {
+	if x.ending || !w.takesCall(x, nextTurnTakes) || !endsWell(r) {
 		w.sendAbout(x, st)
 		return false
 	}

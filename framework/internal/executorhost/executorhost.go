@@ -40,5 +40,9 @@ func IsTrusted(executor any) bool {
 	return is
 }
 
+// A Rejoiner is a trusted executor that learns when its slave has welcomed it again, as after a restart.
+// The call precedes the orders of the new connection.
+type Rejoiner interface{ Rejoined() }
+
 // Of returns a session's host, or nil if it has a real slave.
 func Of(s session) Host { return s.slot().host }
