@@ -43,20 +43,20 @@ func options(opts []Option) (o callOptions) {
 // larger than offer.MaxTaskBytes, or a group larger than offer.MaxGroupBytes, fails the whole call
 // with offer.ReasonTooLarge.
 func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...Option) error {
-	return s.accept(offers, plain.Clone(ops), options(opts).filter)
+	return privateCalls{s}.AcceptUncopied(offers, plain.Clone(ops), options(opts).filter)
 }
 
-func (s *Session) accept(offers []offer.OfferID, ops []offer.Operation, filter offer.Filter) error {
+func (c privateCalls) AcceptUncopied(offers []offer.OfferID, ops []offer.Operation, filter offer.Filter) error {
 	if err := validateOffers("accept", offers); err != nil {
-		return s.invalid(err)
+		return c.s.invalid(err)
 	}
 	for i := range ops {
 		if err := validateOperation(fmt.Sprintf("accept: operations[%d]", i), &ops[i]); err != nil {
-			return s.invalid(err)
+			return c.s.invalid(err)
 		}
-		s.checkUnits(ops[i].Tasks)
+		c.s.checkUnits(ops[i].Tasks)
 	}
-	return s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: ops, Filter: filter})
+	return c.s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: ops, Filter: filter})
 }
 
 // Launch starts independent tasks on one offer, and declines the rest of it for offer.DefaultRefuse.

@@ -14,12 +14,12 @@ import (
 // driver implements sessioncalls.Driver.
 type driver struct{ s *Session }
 
-// drive hands a new session to a simulation, which takes the place of its core, loop and link.
-func (s *Session) drive(ctx context.Context, master election.Peer) sessioncalls.Driver {
-	s.core, s.loop, s.start = nil, nil, nil
-	s.link = &link{leader: master}
-	s.calls.driven = ctx
-	return driver{s}
+// Drive hands a new session to a simulation, which takes the place of its core, loop and link.
+func (c privateCalls) Drive(ctx context.Context, master election.Peer) sessioncalls.Driver {
+	c.s.core, c.s.loop, c.s.start = nil, nil, nil
+	c.s.link = &link{leader: master}
+	c.s.calls.driven = ctx
+	return driver{c.s}
 }
 
 func (d driver) Describe() offer.Framework {

@@ -71,15 +71,15 @@ func (s *Session) describeWork(problem func(kind, subject, message string) offer
 	return list
 }
 
-// markAnnounced serves the bundled frameworks, which announce through SetProblems. It keeps the
+// MarkAnnounced serves the bundled frameworks, which announce through SetProblems. It keeps the
 // announcement of a scheduler that wraps one of them.
-func (s *Session) markAnnounced() {
-	p := &s.problems
+func (c privateCalls) MarkAnnounced() {
+	p := &c.s.problems
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.OnHold() && !p.announced {
+	if c.s.OnHold() && !p.announced {
 		p.announced = true
-		_ = p.send(s) // it fails only once the session has ended
+		_ = p.send(c.s) // it fails only once the session has ended
 	}
 }
 

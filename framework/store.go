@@ -16,15 +16,15 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// commitStore applies all changes to the framework's store in the masters' log, or none. Admits marks
+// CommitStore applies all changes to the framework's store in the masters' log, or none. Admits marks
 // changes that add new work. Masters refuse those before the store is full, and while they are short
 // of memory or disk, so that accepted work has room to end.
 //
 // Done is called once, as a handler, in the order of the calls. If the session ends first, the
 // reason is ReasonShuttingDown, or ReasonFrameworkConflict after a takeover, and the changes may
 // have been applied.
-func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome)) {
-	s.callStore(func(token uint64) message.Message {
+func (c privateCalls) CommitStore(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome)) {
+	c.s.callStore(func(token uint64) message.Message {
 		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{changes}, Admits: admits}
 	}, func(m *message.StoreAnswer) {
 		if len(m.Outcomes) == 0 {
@@ -35,33 +35,33 @@ func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(
 	})
 }
 
-// listStore reads the entries whose keys begin with prefix or, if one is set, the entry whose key is
-// prefix. Done is called as in commitStore, with ReasonNone on success.
-func (s *Session) listStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason)) {
-	s.callStore(func(token uint64) message.Message {
+// ListStore reads the entries whose keys begin with prefix or, if one is set, the entry whose key is
+// prefix. Done is called as in CommitStore, with ReasonNone on success.
+func (c privateCalls) ListStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason)) {
+	c.s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, Prefix: prefix, One: one}
 	}, func(m *message.StoreAnswer) { done(m.Entries, m.Reason) })
 }
 
-// viewStore reads parts of values from the leading master, without its log. It sees each commit that
-// has been answered, if this session has used listStore before. Done is called as in listStore, but
+// ViewStore reads parts of values from the leading master, without its log. It sees each commit that
+// has been answered, if this session has used ListStore before. Done is called as in ListStore, but
 // in no order with other calls.
-func (s *Session) viewStore(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason)) {
-	s.callStore(func(token uint64) message.Message {
+func (c privateCalls) ViewStore(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason)) {
+	c.s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, View: plain.Clone(&q)}
 	}, func(m *message.StoreAnswer) { done(m.Excerpts, m.Reason) })
 }
 
-// answerStore calls f once, as a handler. If the session ends first, f is called on another
-// goroutine with the reason, as in commitStore. It lets an in-process store answer like one in the
+// AnswerStore calls f once, as a handler. If the session ends first, f is called on another
+// goroutine with the reason, as in CommitStore. It lets an in-process store answer like one in the
 // cluster.
-func (s *Session) answerStore(f func(offer.Reason)) {
-	token := s.store.add(func(m *message.StoreAnswer) { f(m.Reason) })
-	s.After(0, func(context.Context, *Session) error {
-		s.store.answer(&message.StoreAnswer{Seq: token})
+func (c privateCalls) AnswerStore(f func(offer.Reason)) {
+	token := c.s.store.add(func(m *message.StoreAnswer) { f(m.Reason) })
+	c.s.After(0, func(context.Context, *Session) error {
+		c.s.store.answer(&message.StoreAnswer{Seq: token})
 		return nil
 	})
-	s.store.sent(token, nil)
+	c.s.store.sent(token, nil)
 }
 
 // storeCalls are the calls of the store that wait for an answer. While the session runs they are answered by the handlers' goroutine, before and after by

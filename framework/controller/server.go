@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/hidden"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/internal/host/supervisor"
 )
@@ -33,14 +34,15 @@ type runner interface {
 	serve(context.Context, service.Env) error
 }
 
-func newServer(name string, kind *schema, cfg Config, c *leaderClient, lead func(context.Context) error) (runner, seam.Handle) {
+func newServer(slot *hidden.Slot, name string, kind *schema, cfg Config, c *leaderClient, lead func(context.Context) error) runner {
 	s := &server{cfg: cfg, shape: kind.shape(), lead: lead, blockedAfter: blockedAfter, client: c}
 	s.core = controllercore.Config{Kind: name, Version: kind.version, Admit: kind.admit, AdmitInput: kind.admitInput, Pass: kind.pass, Build: s.build,
 		SplitPasses: kind.splitPasses,
 		Limits:      controllercore.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
-	return s, seam.Hold(seam.Parts{Pass: kind.pass, Instance: func(st store.Store, hooks seam.Hooks) seam.Instance {
+	hidden.Set(slot, &seam.Parts{Pass: kind.pass, Instance: func(st store.Store, hooks seam.Hooks) seam.Instance {
 		return s.newInstance(st, hooks)
 	}})
+	return s
 }
 
 func (s *server) newInstance(st store.Store, hooks seam.Hooks) *instance {

@@ -2,13 +2,26 @@
 // only they need.
 package launcherdriver
 
-import "github.com/meros-project/meros/framework/internal/launchercore"
+import (
+	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/hidden"
+	"github.com/meros-project/meros/offer"
+)
 
 // A Driver steps the placement core of a launcher that has no Config.Store. Its methods are safe for
 // concurrent use, and copy their arguments.
 type Driver interface {
-	// Ask steps the core with a request, such as launchercore.Discounted, and returns its refusal.
-	Ask(request launchercore.Event) error
+	// KillAndRelease kills a task without waiting for a silent slave; see launchercore.Killed.
+	KillAndRelease(id string) error
+	// Discount makes the constraints with these operators ignore a task; see launchercore.Discounted.
+	Discount(task offer.TaskID, operators []core.Operator) error
+	// Regroup tells GROUP_BY how many values of each field a set is to use; see launchercore.Regrouped.
+	Regroup(set string, groups map[string]int) error
+	// WipeIfEmpty is Launcher.Wipe, but spares all of the task's volumes if any holds data.
+	WipeIfEmpty(task offer.TaskID, role string) error
+	// KeepHome changes a task's launchercore.Saved.KeepHome.
+	KeepHome(task offer.TaskID, keep bool) error
 
 	// Continue gives a framework that persists every outcome the guarantees of a launcher with a store.
 	// Call it at the start of Config.Load's work, and then Restore for each task that has not ended.
@@ -30,15 +43,5 @@ type Driver interface {
 	Considered(set string) launchercore.Considered
 }
 
-// A Slot is embedded in a Launcher, which thereby exports nothing more.
-type Slot struct{ driver Driver }
-
-func (s *Slot) slot() *Slot { return s }
-
-type launcher interface{ slot() *Slot }
-
-// Bind gives a new launcher its driver.
-func Bind(l launcher, d Driver) { l.slot().driver = d }
-
-// Of returns a launcher's driver.
-func Of(l launcher) Driver { return l.slot().driver }
+// Of returns the driver of a *launcher.Launcher.
+func Of(launcher hidden.Owner) Driver { return hidden.Get(launcher).(Driver) }

@@ -1,17 +1,19 @@
-// Package hidden lets a public type carry a value that only this module can reach.
+// Package hidden lets a public type offer calls that only this module can make. The type embeds a
+// Slot, and an internal package declares the calls and a function Of that returns them. Those packages
+// are sessioncalls, launcherdriver, executorhost and the controller's seam.
 package hidden
 
-// A Handle is embedded in a public type, which thereby exports nothing more. It hides the type of its
-// value too, or every user's package would compile that type.
-type Handle struct{ held any }
+// A Slot is embedded under an unexported alias, so that its owner exports nothing more. It is not
+// generic, or every user's package would compile the type of its value.
+type Slot struct{ value any }
 
-// Hold returns a Handle for Of.
-func Hold(value any) Handle { return Handle{value} }
+func (s *Slot) slot() *Slot { return s }
 
-func (h Handle) value() any { return h.held }
+// An Owner is a type that embeds a Slot.
+type Owner interface{ slot() *Slot }
 
-// A Holder is a type that embeds a Handle.
-type Holder interface{ value() any }
+// Set fills the slot of a new owner.
+func Set(o Owner, value any) { o.slot().value = value }
 
-// Of returns the value that a Holder carries.
-func Of(h Holder) any { return h.value() }
+// Get returns the value in an owner's slot, or nil.
+func Get(o Owner) any { return o.slot().value }

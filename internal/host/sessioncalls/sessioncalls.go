@@ -1,6 +1,6 @@
 // Package sessioncalls gives this module's packages the calls of a framework.Session that users do
-// not make. Unlike the public calls, Accept and CommitStore do not copy their arguments, so the
-// caller must never change those afterwards.
+// not make. Unlike the public calls, AcceptUncopied and CommitStore do not copy their arguments, so
+// the caller must never change those afterwards.
 package sessioncalls
 
 import (
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/hidden"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -15,18 +16,18 @@ import (
 )
 
 // Calls are the private calls of one session. The methods that implement them have the details.
-type Calls struct {
-	Accept func([]offer.OfferID, []offer.Operation, offer.Filter) error
+type Calls interface {
+	AcceptUncopied([]offer.OfferID, []offer.Operation, offer.Filter) error
 	// MarkAnnounced says that the framework's problems tell what it will do after a hold.
-	MarkAnnounced func()
+	MarkAnnounced()
 	// Drive makes a new session one that a simulation runs; see package driven.
-	Drive func(ctx context.Context, master election.Peer) Driver
+	Drive(ctx context.Context, master election.Peer) Driver
 
 	// The calls of package store.
-	CommitStore func(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome))
-	ListStore   func(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason))
-	ViewStore   func(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason))
-	AnswerStore func(f func(offer.Reason))
+	CommitStore(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome))
+	ListStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason))
+	ViewStore(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason))
+	AnswerStore(f func(offer.Reason))
 }
 
 // A Driver delivers events to a session's scheduler, and receives its calls.
@@ -45,15 +46,5 @@ type Driver interface {
 	Handle(m message.Message) (ok, held bool, err error)
 }
 
-// A Slot is embedded in a Session, which thereby exports nothing more.
-type Slot struct{ own Calls }
-
-func (s *Slot) slot() *Slot { return s }
-
-type session interface{ slot() *Slot }
-
-// Bind gives a new session its calls.
-func Bind(s session, calls Calls) { s.slot().own = calls }
-
-// Of returns a session's calls.
-func Of(s session) *Calls { return &s.slot().own }
+// Of returns the calls of a *framework.Session.
+func Of(session hidden.Owner) Calls { return hidden.Get(session).(Calls) }

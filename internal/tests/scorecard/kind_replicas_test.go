@@ -55,7 +55,7 @@ type simulatedController interface {
 func startReplicas(w *world) (submit func()) {
 	c, err := controller.New(controller.Kind[replicasSpec, controller.Rollout]{Name: replicasKind, Reconcile: reconcileReplicas}, controller.Config{})
 	require.NoError(w.t, err)
-	inside := hidden.Of(c).(simulatedController)
+	inside := hidden.Get(c).(simulatedController)
 
 	config, _, apply := inside.Simulate()
 	w.startFramework(config, func() (scheduler framework.Scheduler) {
