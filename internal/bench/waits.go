@@ -18,8 +18,9 @@ import (
 
 func waitsBenchmark() benchmark {
 	return benchmark{
-		name:  "jobs/waits",
-		what:  "waits for signals that have come and children that have ended: bytes that the node writes for each, against a tenth as many waits",
+		name: "jobs/waits",
+		what: "waits for signals that have come, children that have ended and signals that come later: bytes that the node writes for each, " +
+			"against a tenth as many waits",
 		goals: []goal{{key: "signals_growth", most: true, limit: 2.5}, {key: "children_growth", most: true, limit: 2.5}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			var b waitsBench
@@ -33,7 +34,10 @@ func waitsBenchmark() benchmark {
 }
 
 // A mailbox says how many waits of each kind a call has.
-type mailbox struct{ Signals, Children int }
+type mailbox struct {
+	Signals, Children int
+	Later             bool // each signal comes only once the call is suspended for it
+}
 
 var (
 	mailWorkflow = task.Workflow("mail-workflow", emptyMailbox).With(task.Options{Warm: true})
@@ -93,8 +97,9 @@ func (b *waitsBench) run(ctx context.Context, r *report) error {
 		for _, part := range []struct {
 			name string
 			all  mailbox
-		}{{"signals", mailbox{Signals: b.signals}}, {"children", mailbox{Children: b.children}}} {
-			few, errFew := b.average(n, "few-"+part.name, mailbox{Signals: part.all.Signals / 10, Children: part.all.Children / 10})
+		}{{"signals", mailbox{Signals: b.signals}}, {"children", mailbox{Children: b.children}}, {"later", mailbox{Signals: b.signals, Later: true}}} {
+			tenth := mailbox{Signals: part.all.Signals / 10, Children: part.all.Children / 10, Later: part.all.Later}
+			few, errFew := b.average(n, "few-"+part.name, tenth)
 			many, errMany := b.average(n, "many-"+part.name, part.all)
 			if err := errors.Join(errFew, errMany); err != nil {
 				return err
@@ -130,14 +135,21 @@ func (b *waitsBench) measure(n *queueNode, id string, m mailbox) (waitsCost, err
 	if err := f.Submit(n.ctx, n.jobs, id, m); err != nil {
 		return waitsCost{}, err
 	}
-	before, err := fillMailbox(n, id, m.Signals)
+	before, err := awaitSuspension(n, id)
+	if err == nil && !m.Later {
+		err = sendMail(n, id, m)
+	}
 	if err != nil {
 		return waitsCost{}, err
 	}
 
 	writtenBefore, errBefore := bytesWritten()
 	began := time.Now()
-	if err := n.jobs.SendSignal(n.ctx, id, job.Signal{Name: "go"}); err != nil {
+	err = n.jobs.SendSignal(n.ctx, id, job.Signal{Name: "go"})
+	if err == nil && m.Later {
+		err = sendMail(n, id, m)
+	}
+	if err != nil {
 		return waitsCost{}, err
 	}
 	_, errCall := f.Wait(n.ctx, n.jobs, id)
@@ -150,21 +162,29 @@ func (b *waitsBench) measure(n *queueNode, id string, m mailbox) (waitsCost, err
 	return cost, errors.Join(errBefore, errCall, errAfter, err)
 }
 
-// fillMailbox sends a call its mail once it waits for the signal "go", and returns it as it was then.
-func fillMailbox(n *queueNode, id string, signals int) (call job.Job, err error) {
+// awaitSuspension returns a call once it waits for a signal.
+func awaitSuspension(n *queueNode, id string) (call job.Job, err error) {
 	waits := func() bool {
 		call, err = n.jobs.Inspect(n.ctx, id)
 		return err == nil && call.Reason == job.ReasonWait
 	}
-	if err := (harness.Poll{Timeout: time.Minute, Pause: 20 * time.Millisecond}).Until(n.ctx, "the call waits", waits); err != nil {
-		return call, err
-	}
-
-	payload := []byte(strconv.Quote(strings.Repeat("x", 498)))
-	for i := 0; i < signals && err == nil; i++ {
-		err = n.jobs.SendSignal(n.ctx, id, job.Signal{Name: "mail", ID: strconv.Itoa(i), Payload: payload})
-	}
+	err = harness.Poll{Timeout: time.Minute, Pause: 2 * time.Millisecond}.Until(n.ctx, "the call waits", waits)
 	return call, err
+}
+
+func sendMail(n *queueNode, id string, m mailbox) error {
+	payload := []byte(strconv.Quote(strings.Repeat("x", 498)))
+	for i := range m.Signals {
+		if m.Later {
+			if _, err := awaitSuspension(n, id); err != nil {
+				return err
+			}
+		}
+		if err := n.jobs.SendSignal(n.ctx, id, job.Signal{Name: "mail", ID: strconv.Itoa(i), Payload: payload}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // bytesWritten returns what this process has written to files and sockets. Only Linux counts that.
