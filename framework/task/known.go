@@ -3,7 +3,10 @@ package task
 import "github.com/meros-project/meros/internal/base/envelope"
 
 // A workflow's wait whose answer is known returns at once. The answer is stored later, but no later
-// than anything that the attempt makes of it. A Func acts by itself, so it gets only stored answers.
+// than anything that the attempt makes of it.
+//
+// A Func gets only stored answers, because it acts by itself and need not repeat its path. If it
+// crashed after acting on a signal, its next attempt could get that signal again under another ID.
 
 // knownAnswers are those that an attempt has taken. The attempt's lock guards them.
 type knownAnswers struct {
