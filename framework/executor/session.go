@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/executorhost"
+	"github.com/meros-project/meros/internal/base/hidden"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/offercheck"
@@ -40,7 +41,7 @@ type Session struct {
 	updated chan struct{}  // has a token when pending has grown
 }
 
-type hostSlot = executorhost.Slot
+type hostSlot = hidden.Slot
 
 // A task is one that the executor was told to launch and that has not ended.
 type task struct {

@@ -5,6 +5,7 @@ package executorhost
 import (
 	"time"
 
+	"github.com/meros-project/meros/internal/base/hidden"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -18,15 +19,14 @@ type Host interface {
 	After(d time.Duration, do func() error)
 }
 
-// A Slot is embedded in a Session, which thereby exports nothing more.
-type Slot struct{ host Host }
+// Bind gives a new *executor.Session its host.
+func Bind(session hidden.Owner, host Host) { hidden.Set(session, host) }
 
-func (s *Slot) slot() *Slot { return s }
-
-type session interface{ slot() *Slot }
-
-// Bind gives a new session its host.
-func Bind(s session, host Host) { s.slot().host = host }
+// Of returns a session's host, or nil if it has a real slave.
+func Of(session hidden.Owner) Host {
+	host, _ := hidden.Get(session).(Host)
+	return host
+}
 
 // Trusted is embedded in an executor of this module that changes neither the tasks that it gets nor a
 // status that it has reported. Its session does not copy them.
@@ -43,6 +43,3 @@ func IsTrusted(executor any) bool {
 // A Rejoiner is a trusted executor that learns when its slave has welcomed it again, as after a restart.
 // The call precedes the orders of the new connection.
 type Rejoiner interface{ Rejoined() }
-
-// Of returns a session's host, or nil if it has a real slave.
-func Of(s session) Host { return s.slot().host }
