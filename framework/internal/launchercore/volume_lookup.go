@@ -2,6 +2,7 @@ package launchercore
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -116,7 +117,8 @@ func (c *Core) reviewWipes(list *inventory.List, settling bool) {
 	l := &c.lookup
 	sweep := !c.now.Before(l.nextSweep)
 	offered := func(s *inventory.Set) bool { return !s.Withheld }
-	for task, w := range c.wipes { // map order does not affect the result
+	for _, task := range slices.Sorted(maps.Keys(c.wipes)) { // setDormant may join a role
+		w := c.wipes[task]
 		if w.done {
 			continue
 		}

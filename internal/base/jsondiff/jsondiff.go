@@ -43,8 +43,8 @@ func flatten(to map[string]json.RawMessage, path string, raw json.RawMessage) {
 	var list []json.RawMessage
 	switch {
 	case json.Unmarshal(raw, &object) == nil:
-		for key, v := range object {
-			flatten(to, path+"/"+key, v)
+		for _, key := range slices.Sorted(maps.Keys(object)) { // a key with a slash can repeat a path
+			flatten(to, path+"/"+key, object[key])
 		}
 	case json.Unmarshal(raw, &list) == nil:
 		for i, v := range list {

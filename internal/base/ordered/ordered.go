@@ -1,5 +1,5 @@
-// Package ordered has sorted maps and sets, which cores use because they may not iterate over Go's
-// maps. They are B-trees without locks. The zero values are nil: use the constructors.
+// Package ordered has sorted maps and sets, which cores use wherever the order of iteration matters.
+// They are B-trees without locks. The zero values are nil: use the constructors.
 //
 // The tree is our own because tidwall/btree keeps replaced values alive after a split, and
 // google/btree holds a function and a lock, which a checkpoint of a core cannot.
