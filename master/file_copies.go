@@ -20,7 +20,8 @@ import (
 )
 
 // memberLevelsKind has one item with an empty key: a JSON object with each master's feature level, by
-// ID. An elector forgets the levels at a restart, and the first upload must not wait for a master that is down.
+// ID. An elector forgets the levels at a restart, and the first upload must not wait for a master
+// that is down.
 const memberLevelsKind = "member-levels"
 
 // storesVoters reports whether an elector lists its voters even while they are down, which copies of

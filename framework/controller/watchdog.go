@@ -89,8 +89,8 @@ func (w *watchdog) status() blockState {
 	return w.state
 }
 
-// run calls f, unless an earlier call is blocked. After an error, which is a controllercore.Stalled, the caller
-// must not read what f writes. Block is set if f itself has exceeded the limit. Handlers only.
+// run calls f, unless an earlier call is blocked. After an error, which is a controllercore.Stalled, the
+// caller must not read what f writes. Block is set if f itself has exceeded the limit. Handlers only.
 func (w *watchdog) run(object string, f func()) (block *controllercore.Block, err error) {
 	if w.status().Blocked {
 		return nil, controllercore.Stalled("a callback of the kind has blocked the leading instance, and no standby has taken over " +

@@ -26,7 +26,8 @@ type ownDeadlines struct {
 // A deadlineKey is the same for a context and those that inherit its deadline.
 type deadlineKey struct {
 	at int64
-	// done is nil unless the clock stands still, as under testing/synctest, where equal timeouts give equal times.
+	// done is nil unless the clock stands still, as under testing/synctest, where equal timeouts
+	// give equal times.
 	done <-chan struct{}
 }
 

@@ -18,10 +18,10 @@ const oldLauncherDelay = 10 * time.Second
 // function's call ends: after a success, a failure, a cancellation or its deadline, and after any clean-ups.
 // Use it to notify or to release, and [Function.OnFailure] to undo. It learns of the end from [Ending].
 //
-// Finally first returns ErrSuspended, as OnFailure does, and its id and input have the same rules. Final calls
-// are retried and limited in time like clean-ups, and run one at a time, the last first. The call ends after
-// them, and its outcome does not depend on theirs. It can still be retried. Each further end then makes
-// new final calls, with IDs of their own.
+// Finally first returns ErrSuspended, as OnFailure does, and its id and input have the same rules.
+// Final calls are retried and limited in time like clean-ups, and run one at a time, the last
+// first. The call ends after them, and its outcome does not depend on theirs. It can still be
+// retried. Each further end then makes new final calls, with IDs of their own.
 //
 // A stored final call lasts through [Continue], unless a later round replaces it by naming its id. A deploy
 // may add or remove Finally anywhere in a [Workflow].
@@ -70,8 +70,9 @@ func (a *attempt) newFinal(ctx context.Context, def *definition, id string, make
 }
 
 // Ending returns, inside a final call, what [Function.Wait] will return for the call that has named it with
-// [Function.Finally]. Out is that call's type of result, or any. If that call has not succeeded, the error is an
-// *Error, which matches ErrKilled after a cancellation and ErrTimeout after the deadline. Return any other error.
+// [Function.Finally]. Out is that call's type of result, or any. If that call has not succeeded,
+// the error is an *Error, which matches ErrKilled after a cancellation and ErrTimeout after the
+// deadline. Return any other error.
 func Ending[Out any](ctx context.Context) (Out, error) {
 	a := attemptOf(ctx)
 	if a == nil || a.given.Ending == nil {

@@ -212,8 +212,8 @@ func (o *launchOptions) once(ctx context.Context, via network, logger *slog.Logg
 	return launchResult{tasks: o.tasks, wall: wall, cpu: cpu, writes: via.writes.Load()}, nil
 }
 
-// A launchScheduler is a scheduler that launches tasks on whatever it is offered until all are launched. It holds the offers of the beginning back
-// until every slave has made one.
+// A launchScheduler is a scheduler that launches tasks on whatever it is offered until all are
+// launched. It holds the offers of the beginning back until every slave has made one.
 type launchScheduler struct {
 	o         launchOptions
 	resources resource.Resources

@@ -14,7 +14,7 @@ import (
 // A Wrap returns the Data with which a function is launched on a slave of this build.
 type Wrap func(data []byte, build string) []byte
 
-// requeue has a unit whose attempt is over wait for the next one.
+// requeue schedules a unit's next attempt.
 func (c *Core) requeue(u *unit, until time.Time, after string) {
 	if !u.gated {
 		c.enqueue(u, until, after)

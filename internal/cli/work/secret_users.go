@@ -23,8 +23,9 @@ import (
 
 const secretUsersTimeout = 5 * time.Second
 
-// SecretUsers returns, by secret, the apps, pods, jobs, schedules and objects that name it and that the caller may view.
-// The error names the first framework that did not answer; the others' users are returned with it.
+// SecretUsers returns, by secret, the apps, pods, jobs, schedules and objects that name it and that
+// the caller may view. The error names the first framework that did not answer; the others' users
+// are returned with it.
 func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]string, unanswered error) {
 	s, users := sideSession(cmd, master), map[string][]string{}
 	defer s.close()

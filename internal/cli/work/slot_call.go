@@ -73,7 +73,8 @@ func (c slotCall) describe(slot client.Task) string {
 		labelNote, cmdutil.ShellWord(c.launcher))
 }
 
-// refuseCallLogs is the error of logs --call for a slot. Lines are marked with their call, never with its slot.
+// refuseCallLogs is the error of logs --call for a slot. Lines are marked with their call, never
+// with its slot.
 func (r *resolver) refuseCallLogs(slot client.Task) error {
 	problem := fmt.Sprintf("--call needs the ID of a call, and %s is a slot, which runs calls in turn", slot.ID)
 	if call := r.findSlotCall(slot); call.attempt != "" {

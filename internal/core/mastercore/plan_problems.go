@@ -10,7 +10,7 @@ func (s *slave) suspended() bool {
 // planProblems names the slaves that plans wait for, because other slaves may idle meanwhile.
 func (v *viewData) planProblems(add func(offer.Problem)) {
 	if v.plainOnly {
-		add(offer.Problem{Code: "allocator-without-planning", Severity: offer.SeverityWarning, Kind: "master", Subject: v.master, Since: v.timeOf(1),
+		add(offer.Problem{Code: "allocator-without-planning", Severity: offer.SeverityWarning, Kind: "master", Subject: v.master, Since: v.leaderSince(),
 			Message: "has an allocator without Planning, so there are no demands, plans, preemption, growth of pools or explanations of waiting work",
 			Advice:  "Embed *allocator.Hierarchical in the allocator, or implement allocator.Planning."})
 	}

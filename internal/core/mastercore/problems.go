@@ -93,7 +93,7 @@ func (v *viewData) unlessReturning(expected bool, severity offer.Severity) offer
 }
 
 func (v *viewData) slaveProblems(add func(offer.Problem)) {
-	lastLoss, anyFit := v.timeOf(1), false
+	lastLoss, anyFit := v.leaderSince(), false
 	lastReport := lastLoss
 	for _, s := range v.slaves.all() {
 		if at := v.timeOf(s.silentSince); at.After(lastLoss) {

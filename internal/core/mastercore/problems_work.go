@@ -10,7 +10,7 @@ import (
 // each framework.
 func (v *viewData) workProblems(add func(*offer.Framework, offer.Problem)) {
 	if v.quotaHeld && v.records.Len() > 0 {
-		add(nil, offer.Problem{Code: "quota-held", Severity: v.unlessReturning(true, offer.SeverityWarning), Kind: "cluster", Since: v.timeOf(1),
+		add(nil, offer.Problem{Code: "quota-held", Severity: v.unlessReturning(true, offer.SeverityWarning), Kind: "cluster", Since: v.leaderSince(),
 			Message: "offers nothing to roles with a quota until enough slaves are back", Advice: "Wait, or check the slaves that are recovering."})
 	}
 	listed := map[offer.FrameworkID]int{} // never ranged over

@@ -96,34 +96,34 @@ type Config struct {
 	PartBytes int
 }
 
-func or[T int | time.Duration](v *T, def T) {
+func setDefault[T int | time.Duration](v *T, def T) {
 	if *v == 0 {
 		*v = def
 	}
 }
 
 func (c Config) withDefaults() Config {
-	or(&c.RetryMin, 10*time.Second)
-	or(&c.RetryMax, 10*time.Minute)
-	or(&c.RegisterBackoff, time.Second)
-	or(&c.RegisterBackoffMax, time.Minute)
-	or(&c.RegisterAttempts, 5)
-	or(&c.PingTimeout, 75*time.Second)
-	or(&c.ExecutorRegistrationTimeout, time.Minute)
-	or(&c.ExecutorReregistrationTimeout, 2*time.Second)
-	or(&c.ExecutorRecoveryTimeout, 15*time.Minute)
-	or(&c.ExecutorShutdownGrace, 5*time.Second)
-	or(&c.StopTimeout, time.Minute)
-	or(&c.MaxTasks, 25_000)
-	or(&c.MaxDescribed, 64<<20)
-	or(&c.MaxUpdates, 1000)
-	or(&c.MaxUpdateBytes, message.MaxUpdateBytes)
-	or(&c.MaxMessageBytes, 16<<20)
-	or(&c.MaxOperations, 10_000)
-	or(&c.MaxHeld, 1<<16)
-	or(&c.MaxAnswers, 8)
-	or(&c.MaxProbes, 64)
-	or(&c.PartBytes, 1<<20)
+	setDefault(&c.RetryMin, 10*time.Second)
+	setDefault(&c.RetryMax, 10*time.Minute)
+	setDefault(&c.RegisterBackoff, time.Second)
+	setDefault(&c.RegisterBackoffMax, time.Minute)
+	setDefault(&c.RegisterAttempts, 5)
+	setDefault(&c.PingTimeout, 75*time.Second)
+	setDefault(&c.ExecutorRegistrationTimeout, time.Minute)
+	setDefault(&c.ExecutorReregistrationTimeout, 2*time.Second)
+	setDefault(&c.ExecutorRecoveryTimeout, 15*time.Minute)
+	setDefault(&c.ExecutorShutdownGrace, 5*time.Second)
+	setDefault(&c.StopTimeout, time.Minute)
+	setDefault(&c.MaxTasks, 25_000)
+	setDefault(&c.MaxDescribed, 64<<20)
+	setDefault(&c.MaxUpdates, 1000)
+	setDefault(&c.MaxUpdateBytes, message.MaxUpdateBytes)
+	setDefault(&c.MaxMessageBytes, 16<<20)
+	setDefault(&c.MaxOperations, 10_000)
+	setDefault(&c.MaxHeld, 1<<16)
+	setDefault(&c.MaxAnswers, 8)
+	setDefault(&c.MaxProbes, 64)
+	setDefault(&c.PartBytes, 1<<20)
 	// Callers use math.MaxInt for "no limit", and these are multiplied.
 	c.MaxTasks, c.MaxProbes = min(c.MaxTasks, 1<<29), min(c.MaxProbes, 1<<29)
 	return c

@@ -59,7 +59,8 @@ func (r *room) writeNameservers() error {
 }
 
 // isNameFile reports whether target is one of the files that name the container and others. A mount
-// may cover another one there: settings mounts them in an image, and so does a host that is itself a container.
+// may cover another one there: settings mounts them in an image, and so does a host that is itself
+// a container.
 func (r *room) isNameFile(target string) bool {
 	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts", "/etc/hostname"} {
 		if r.plan.Rootfs == "" {

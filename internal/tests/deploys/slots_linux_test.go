@@ -18,7 +18,8 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// A backlog of quick calls goes through an upgrade from the last release, kills of each replica, and a rollback.
+// A backlog of quick calls goes through an upgrade from the last release, kills of each replica,
+// and a rollback.
 func TestDeploys_BacklogInSlots(t *testing.T) {
 	testenv.Programs(t, "git", "tar")
 	s := newSite(t)

@@ -95,7 +95,8 @@ func jsonAttrs(object string, depth int) (attrs []slog.Attr) {
 		}
 
 		value := jsonValue(raw)
-		// Handlers inline a group without a key, which could bring in a reserved one, and drop an empty group.
+		// Handlers inline a group without a key, which could bring in a reserved one, and drop an
+		// empty group.
 		if raw[0] == '{' && key != "" && depth > 0 {
 			if members := jsonAttrs(string(raw), depth-1); len(members) > 0 {
 				value = slog.GroupValue(members...)

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// forwardAsJSON returns what a JSON logger writes for a line. A time from 2026 on is the slave's, and is left out.
+// forwardAsJSON returns what a JSON logger writes for a line. A time from 2026 on is the slave's,
+// and is left out.
 func forwardAsJSON(from *forwardedContainer, text string) string {
 	var out strings.Builder
 	withoutNow := func(_ []string, a slog.Attr) slog.Attr {

@@ -103,7 +103,8 @@ func (q *Queue) chargeParent(child *record, sign int) {
 	}
 }
 
-// familyBytes is what signals, clean-ups, final calls, a round and settled children add to the bytes of a job.
+// familyBytes is what signals, clean-ups, final calls, a round and settled children add to the
+// bytes of a job.
 func (x *index) familyBytes(j *record) int {
 	if !j.template.function || j.isArray() {
 		return 0

@@ -27,8 +27,8 @@ func (t jobTable) callerOf(j *record) *record {
 	return parent
 }
 
-// placeLikeCaller gives a group the cpus, the memory and the worker of its caller. The caller holds all inputs
-// and results, so these suffice, fit a slave, and are allowed to its tenant.
+// placeLikeCaller gives a group the cpus, the memory and the worker of its caller. The caller holds
+// all inputs and results, so these suffice, fit a slave, and are allowed to its tenant.
 func placeLikeCaller(group *core.Task, caller *record, own *core.Task) {
 	t := &group.Task
 	input := inputOf(t, t.Data)

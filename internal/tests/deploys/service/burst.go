@@ -14,7 +14,8 @@ import (
 	"github.com/meros-project/meros/framework/task"
 )
 
-// tally is a quick call. It adds a line with its attempt to the file "tally", and returns its input and that attempt.
+// tally is a quick call. It adds a line with its attempt to the file "tally", and returns its input
+// and that attempt.
 var tally = task.Func("tally", func(ctx context.Context, token string) (string, error) {
 	file, err := os.OpenFile(filepath.Join(ledger, "tally"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
