@@ -16,6 +16,7 @@ type cleanups struct {
 func (c *cleanups) Cleanup(f func()) { c.all = append(c.all, f) }
 
 // BenchmarkStop measures the end of a test with three masters.
+// It takes about 0.08 s, with -benchtime 8x.
 func BenchmarkStop(b *testing.B) {
 	var total, longest time.Duration
 	for b.Loop() {

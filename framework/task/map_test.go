@@ -206,6 +206,8 @@ func TestMap_NeedsTwoAttempts(t *testing.T) {
 }
 
 // BenchmarkMap compares Map with as many calls that are enqueued in batches.
+// With -benchtime 1x, Map takes about 1.5 times the node's processor time and twice the elapsed time.
+// The time for each call is the same with 10,000 and with 100,000 inputs.
 func BenchmarkMap(b *testing.B) {
 	for _, n := range []int{10_000, task.MaxMapInputs} {
 		b.Run(fmt.Sprint("Map/", n), func(b *testing.B) {

@@ -23,8 +23,8 @@
 // in the comment of each benchmark: executors that end at once, and, where thousands of slaves are needed, light clients that speak the
 // slaves' side of the protocol.
 //
-// Machines are noisy, so compare within one run and quote ratios. Current figures go to
-// docs/performance.md and nowhere else; internal/bench/figures writes them.
+// Machines are noisy, so compare within one run and quote ratios. Figures that help a user go to
+// docs/performance.md, and the others to README.md here; internal/bench/figures writes both.
 //
 // Counts are steady, so tests hold them to budgets, 5 % above what they reach:
 //

@@ -21,6 +21,7 @@ import (
 // BenchmarkNewBuild deploys a build that changes the task of every object. The cluster is 83 % full, so
 // most new copies wait until an old one is stopped, and take its kept room. The processor time for each
 // object, which includes the simulated master and slaves, should be at most twice as high among 10,000.
+// With -benchtime 1x it is 4.8 ms among 1,000 objects, and 7.8 ms among 10,000.
 func BenchmarkNewBuild(b *testing.B) {
 	for _, objects := range []int{1000, 10_000} {
 		b.Run(strconv.Itoa(objects), func(b *testing.B) {

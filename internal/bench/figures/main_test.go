@@ -55,9 +55,11 @@ func TestUpdate_WritesEachResultAndSurvivesFailures(t *testing.T) {
 }
 
 func TestPage_EveryFigureHasABenchmark(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/performance.md")
-	require.NoError(t, err)
-	for line, benchmark := range lines(string(page)) {
-		require.Equal(t, strings.Contains(line, "<!--"), benchmark != "", line)
+	for _, path := range []string{"../../../docs/performance.md", "../README.md"} {
+		page, err := os.ReadFile(path)
+		require.NoError(t, err)
+		for line, benchmark := range lines(string(page)) {
+			require.Equal(t, strings.Contains(line, "<!--"), benchmark != "", line)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 // Jobs and gangs of 60 roles wait for 18 full racks, while short jobs come and go on the other 82.
 // The time includes the simulator's; a CPU profile tells the planner's part.
+// A run takes 8 to 16 s of processor time.
 func BenchmarkFullRacks(b *testing.B) {
 	const racks, full, slavesPerRack, roles = 100, 18, 20, 60
 	d := newDay()

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 func TestEverySystemFinishesItsJobs(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, options{jobs: 200, callers: 10, rounds: 1, probes: 3, backlogMB: 1}.run(t.Context(), &out, io.Discard))
-	require.Regexp(t, `^jobs/versus( \w+_latency_ms=[\d.]+( \w+_per_s=[1-9]\d*){5,6} \w+_peak_mb=[1-9]\d*`+
+	require.Regexp(t, `^jobs/versus( \w+_latency_ms=[\d.]+( \w+_per_s=[1-9]\d* \w+_cpu_us=\d+){5,6} \w+_peak_mb=[1-9]\d*`+
 		`( \w+_per_s=[1-9]\d*){2} \w+_backlog_peak_mb=[1-9]\d*){3}\n$`, out.String())
 }
 

@@ -53,6 +53,7 @@ func processorTime(b *testing.B, f func() error) time.Duration {
 }
 
 // BenchmarkAgainstTar reports our processor time as a multiple of tar's. TMPDIR chooses the file system.
+// On ext4 that is 1.7 for a volume and 1.3 for a compressed layer. On tmpfs it is 2.0 for a volume.
 func BenchmarkAgainstTar(b *testing.B) {
 	if _, err := exec.LookPath("tar"); err != nil {
 		b.Skip(err)

@@ -16,7 +16,7 @@ import (
 
 func manualPages(t *testing.T) []string {
 	var pages []string
-	for _, pattern := range []string{"docs/*.md", "docs/reference/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"} {
+	for _, pattern := range []string{"docs/*.md", "docs/reference/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "internal/bench/README.md"} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
 		require.NoError(t, err)
 		require.NotEmpty(t, found, pattern)

@@ -79,6 +79,8 @@ func TestUpgrade_KillOrderFollowsChanges(t *testing.T) {
 }
 
 // BenchmarkChain creates a chain of dependent apps, and upgrades it.
+// A chain of 1,000 takes 13 to 14 times the processor time of one of 100. That omits the store, to
+// which each step writes the whole deployment.
 func BenchmarkChain(b *testing.B) {
 	for _, n := range []int{100, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -92,6 +94,7 @@ func BenchmarkChain(b *testing.B) {
 }
 
 // BenchmarkUpgradeInLimitedRoom upgrades an app on a cluster with room for ten more instances.
+// 3,000 instances take 11 to 12 times the processor time of 300.
 func BenchmarkUpgradeInLimitedRoom(b *testing.B) {
 	for _, n := range []int{300, 3000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
