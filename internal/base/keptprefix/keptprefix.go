@@ -1,5 +1,5 @@
 // Package keptprefix lets a change to a framework's store leave out the start of its value, if the
-// stored value already starts with that.
+// stored value already starts with that. A [Patch] leaves out further ranges.
 //
 // The change says so in its condition, as a revision that no store reaches. A store that does not
 // know this, or has another value, therefore refuses the commit as a conflict and changes nothing.
@@ -33,9 +33,11 @@ func Condition(parts ...[]byte) uint64 {
 // Is reports whether a condition is one of this package.
 func Is(condition uint64) bool { return condition>>markerShift == marker }
 
+func lengthOf(condition uint64) int { return int(condition >> lengthShift & lengthMask) }
+
 // Of returns the start of a stored value that a condition keeps, or false if it starts otherwise.
 func Of(stored []byte, condition uint64) ([]byte, bool) {
-	length := int(condition >> lengthShift & lengthMask)
+	length := lengthOf(condition)
 	if length > len(stored) || Condition(stored[:length]) != condition {
 		return nil, false
 	}

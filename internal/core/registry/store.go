@@ -233,7 +233,7 @@ func (s *State) unstage(st *store) {
 func (s *State) commit(st *store, changes []keyvalue.Change, op *CommitStore) kvtable.Outcome {
 	if s.header.Level >= prefixLevel {
 		var err error
-		if changes, err = st.expandPrefixes(changes); err != nil {
+		if changes, err = st.expandChanges(changes, s.header.Level); err != nil {
 			s.fail(err)
 			return kvtable.Outcome{Reason: offer.ReasonInternal}
 		}

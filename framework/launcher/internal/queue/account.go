@@ -12,7 +12,7 @@ const (
 	recordBytes   = 420 // with its places in the table of jobs, the index and a heap
 	optionsBytes  = 210
 	extraBytes    = 180
-	flowBytes     = 300 // with a wait
+	flowBytes     = 330 // with a wait
 	runBytes      = 290
 	partBytes     = 130 // an attempt, an end, an answer, a signal or a clean-up
 	labelBytes    = 56

@@ -47,7 +47,7 @@ func newInbox(t *testing.T, random *rand.Rand) *inbox {
 func (b *inbox) send() {
 	b.sent++
 	id := b.sent
-	signal := &job.Signal{Name: "op", ID: strconv.Itoa(id)}
+	signal := &job.Signal{Name: "op", ID: strconv.Itoa(id), Payload: []byte(strings.Repeat("1", minKeptPrefix))}
 	b.request(Action{Admin: &Admin{Op: Send, ID: "a", Signal: signal}}, nil, func(_ Answer, err error) {
 		if err == nil {
 			b.confirmed = append(b.confirmed, id)
@@ -190,6 +190,7 @@ func (b *inbox) move() {
 		b.lead()
 	case n == 15:
 		b.slowStore = !b.slowStore
+		b.noPatches = b.sent%8 == 7
 	case n == 16:
 		b.retryIfFailed()
 	case b.inFlight != nil:

@@ -50,7 +50,7 @@ var moves = slices.Concat(
 		"suspend ATTEMPT SUSPENSION workflow=1", "suspend ATTEMPT SUSPENSION workflow=1 input=1", "skip JOB", "cancel_without_cleanups JOB",
 		"submit NEW SHAPE from=program", "decline ATTEMPT program=p", "skip_field name=f field=Cents",
 		"retry JOB all=1", "retry_all", "cancel_all name=g", "pause g", "unpause g",
-		"hold JOB", "release JOB", "update JOB priority=1 timeout=1h", "requeue JOB", "signal_process JOB number=10", "send JOB signal=s",
+		"hold JOB", "release JOB", "update JOB priority=1 timeout=1h", "requeue JOB", "signal_process JOB number=10", "send JOB signal=s payload=1 times=300",
 		"set_periodic p every=8s overlap=OVERLAP owner=ann", "pause_periodic p", "resume_periodic p", "delete_periodic p",
 		"list", "count", "inspect JOB", "periodics", "identify JOB",
 		"store slow", "store full", "save", "restore",

@@ -42,6 +42,8 @@ type world struct {
 	wasFull   bool // and one was
 	drawn     bool // commits that succeed use the headroom
 	oldStore  bool // commits that keep a prefix are refused
+	noPatches bool // commits with a patch are refused
+	conflicts int  // commits that either has refused
 	written   int  // bytes of the values in all commits
 
 	fetching  *Fetch
@@ -333,7 +335,11 @@ func (w *world) finishCommit() {
 		w.step(Committed{Result: w.shortage})
 		return
 	}
-	if w.oldStore && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.If != keyvalue.Any }) {
+	isUnknown := func(c keyvalue.Change) bool {
+		return w.oldStore && c.If != keyvalue.Any || w.noPatches && keptprefix.IsPatch(uint64(c.If))
+	}
+	if slices.ContainsFunc(c.Changes, isUnknown) {
+		w.conflicts++
 		w.step(Committed{Result: Conflict})
 		return
 	}
@@ -366,7 +372,11 @@ func (w *world) storedBytes() (n int) {
 func (w *world) apply(c *Commit) {
 	for _, change := range c.Changes {
 		w.written += len(change.Value)
-		if change.If != keyvalue.Any {
+		if keptprefix.IsPatch(uint64(change.If)) {
+			value, ok := keptprefix.Apply(w.store[change.Key], change.Value, uint64(change.If), kvtable.MaxCommit)
+			require.True(w.t, ok, change.Key)
+			change.Value = value
+		} else if change.If != keyvalue.Any {
 			prefix, ok := keptprefix.Of(w.store[change.Key], uint64(change.If))
 			require.True(w.t, ok, change.Key)
 			change.Value = slices.Concat(prefix, change.Value)
