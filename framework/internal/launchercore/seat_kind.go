@@ -82,13 +82,15 @@ func (c *Core) mayTakeSeat(u *unit) bool {
 	hadTrouble := u.suspect || u.history != nil
 	// A launcher of release 14 that takes over repeats a call in a slot, without knowing that it has run.
 	mustNotRepeat := u.retry.Losses != 0 || m.configuredTimeout(c) == core.Wait
-	return !hadTrouble && !mustNotRepeat && !m.task.Borrow && !m.task.Patient && fitsKindKey(&m.task.Task)
+	needsOwnGrant := m.task.Borrow || m.task.Patient
+	return !hadTrouble && !mustNotRepeat && !needsOwnGrant && fitsKindKey(&m.task.Task)
 }
 
 // fitsKindKey is false for a call with a field that the kernel acts on, and that a kindKey lacks.
 func fitsKindKey(t *offer.Task) bool {
 	isSmall := len(t.Data) <= warmcall.MaxSlotInput && len(t.Limits) <= len(kindKey{}.limits)
-	isScheduledPlainly := t.Lease == 0 && !t.Endless && t.Gang == "" && t.Budget == offer.Budget{} && t.MaxCompletion < maxTime/2
+	endsPlainly := t.Lease == 0 && !t.Endless && t.MaxCompletion < maxTime/2
+	isScheduledPlainly := endsPlainly && t.Gang == "" && t.Budget == offer.Budget{}
 	runsPlainly := t.Runner == "" && t.Network == 0 && t.Discovery == nil && t.DiskIO == offer.DiskIO{}
 	usesFiles := t.Files != nil && (len(t.Files.Inputs)+len(t.Files.Outputs) > 0 || t.Files.Logs)
 	return isSmall && isScheduledPlainly && runsPlainly && !usesFiles

@@ -67,7 +67,8 @@ func (q *Queue) parksAfterDecline(j *record, o *core.Outcome, field string) bool
 	coreGivesUp := o.Kind == core.Ended || o.Failures > r.failures
 	cameBack := r.declines > 0 && len(r.past) > 0 && r.past[len(r.past)-1].slave == o.Placed.Slave
 	wasParked := j.extras().Parked != nil
-	return coreGivesUp || cameBack || wasParked || r.declines >= maxMoves || q.stalls.parkedByField(j.name())[field] > 0
+	hasTriedEnough := coreGivesUp || cameBack || r.declines >= maxMoves
+	return hasTriedEnough || wasParked || q.stalls.parkedByField(j.name())[field] > 0
 }
 
 // isOvertaken reports whether a skip has removed the cause of a fault while the attempt ran.

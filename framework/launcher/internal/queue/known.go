@@ -81,7 +81,8 @@ func (q *Queue) horizonOf(children []*record) int64 {
 // storeTaken enters the answers that an attempt has taken, and reports whether any is new. It returns
 // the report to act on, which lacks all that depends on the answers unless they fit. It accepts nil.
 func (q *Queue) storeTaken(j *record, o *core.Outcome, report *envelope.Report) (_ *envelope.Report, stored bool) {
-	if report == nil || report.Taken == nil || !j.isWorkflow() || j.flow() == nil || j.mayBeAhead(o) {
+	tookNone := report == nil || report.Taken == nil
+	if tookNone || !j.isWorkflow() || j.flow() == nil || j.mayBeAhead(o) {
 		return report, false
 	}
 	t, f := report.Taken, j.flow()
