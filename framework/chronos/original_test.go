@@ -173,7 +173,7 @@ func places(constraint string) func(*probe) string {
 		p.until(func() bool {
 			if p.get("job/@a", "successCount") == "1" {
 				result = "runs"
-			} else if why := p.get("job/stat/@a", "waiting"); strings.Contains(why, "infeasible") || strings.Contains(why, "excludes") {
+			} else if why := p.get("job/stat/@a", "waiting"); strings.Contains(why, "cannot start") || strings.Contains(why, "excludes") {
 				result = "waits"
 			}
 			return result != ""

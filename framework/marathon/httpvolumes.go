@@ -3,17 +3,13 @@ package marathon
 import (
 	"net/http"
 	"slices"
-	"strings"
 
 	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 )
-
-// unmetConstraint is in the master's reason if a constraint excludes the slave that a task is bound to.
-// Other causes of an infeasible demand may pass, as after a slave's restart.
-const unmetConstraint = "which does not meet the constraint"
 
 // volumes lists persistent volumes at /v2/volumes, and changes those of an app at /v2/volumes/ID.
 func (c *call) volumes(rest string) *spec.Error {
@@ -44,7 +40,7 @@ func (c *call) volumes(rest string) *spec.Error {
 	if hold.Target != "" && hold.TargetSlave == "" {
 		w, _ := c.l.launcher.Explain(offer.TaskID(hold.Target))
 		hold.Why = w.Why
-		if w.Demand != nil && strings.Contains(w.Demand.Message, unmetConstraint) {
+		if d := w.Demand; d != nil && (d.Reason == offer.ReasonConditionFailed || phrase.UnmetConstraint.In(d.Message)) {
 			return marathoncore.Errorf(409, "Nothing was changed: the new volume %s. Choose another slave, or change the app's constraints.", w.Demand.Message)
 		}
 	}

@@ -2,10 +2,10 @@ package launchercore
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/offer"
 )
@@ -351,7 +351,7 @@ func (c *Core) handleDemandStatuses(statuses []offer.DemandStatus) {
 			d.role.confirmed = true
 		}
 		if d.awaitsRole() {
-			if strings.Contains(st.Message, "is not among the framework's") {
+			if phrase.ForeignRole.In(st.Message) {
 				st.Message = "waits for its framework to join role " + d.role.name + "; if this lasts, the access policy does not allow that"
 			}
 			d.notBefore = c.delay(d)
@@ -374,7 +374,7 @@ func (c *Core) glance(d *demand, why string) {
 // over their role's maximum time limit.
 func (c *Core) failDemand(d *demand, st *offer.DemandStatus) {
 	message := st.Message
-	if _, rest, found := strings.Cut(message, ": MaxDuration "); found { // users know neither the demand nor its field
+	if _, rest, found := phrase.MaxDuration.Cut(message); found { // users know neither the demand nor its field
 		message = "time limit " + rest
 	}
 	for d.head != nil {

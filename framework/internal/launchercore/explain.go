@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -92,11 +93,20 @@ func formatAmount(d int, n int64) string {
 	return resource.Scalar(n).String()
 }
 
+// formatNeed returns an amount with its resource, such as "1 cpu".
+func formatNeed(d int, n int64) string {
+	amount, name := formatAmount(d, n), dimNames[d]
+	if amount == "1" {
+		name = strings.TrimSuffix(name, "s")
+	}
+	return amount + " " + name
+}
+
 func (v *vector) text() string {
 	var parts []string
 	for d, n := range v {
 		if n > 0 {
-			parts = append(parts, formatAmount(d, n)+" "+dimNames[d])
+			parts = append(parts, formatNeed(d, n))
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -108,8 +118,8 @@ func (n *diagnosis) text() string {
 	case noOffers:
 		return "waits for resources"
 	case tooLarge:
-		return fmt.Sprintf("needs %s %s; the most available on one slave was %s (%s)",
-			formatAmount(n.dim, n.want[n.dim]), dimNames[n.dim], formatAmount(n.dim, n.had), n.slave)
+		return fmt.Sprintf("needs %s; the most available on one slave was %s (%s)",
+			formatNeed(n.dim, n.want[n.dim]), formatAmount(n.dim, n.had), n.slave)
 	case noExactMatch:
 		of := ""
 		if len(n.of) > 0 {
@@ -208,7 +218,7 @@ func (c *Core) waitingOf(m *member) core.Waiting {
 	if d := u.demand; d != nil && d.status != nil && c.subscribed {
 		w.Demand = d.statusOf(u)
 		// What single offers lacked only obscures a resource that no slave has, or a limit that cut them down.
-		saysAll := strings.Contains(w.Demand.Message, "no slave has the resource") || strings.Contains(w.Demand.Message, "more than the quota limit")
+		saysAll := w.Demand.Reason == offer.ReasonResourcesUnknown || w.Demand.Reason == offer.ReasonInsufficient
 		compared := u.waitReason != "" || m.class.diagnosis.blocker != noOffers
 		sawOffers := d.plain || d.is(offer.DemandInfeasible)
 		switch {
@@ -268,12 +278,11 @@ func (d *demand) statusOf(u *unit) *offer.DemandStatus {
 	if d.head.seq < u.seq && u.seq < d.tail.seq {
 		part = float64(u.seq-d.head.seq) / float64(d.tail.seq-d.head.seq)
 	}
-	const format = "is number %d in the queue and "
-	why := strings.TrimPrefix(st.Message, fmt.Sprintf(format, st.Position))
+	_, why := phrase.CutPlace(st.Message)
 	if st.State == offer.DemandPlanned {
 		st.State, st.Start, st.Slaves, st.Victims, why = offer.DemandWaiting, time.Time{}, nil, nil, "waits behind equal tasks"
 	}
 	st.Position += max(1, int(float64(part*float64(st.LastPosition-st.Position))+0.5))
-	st.Message = fmt.Sprintf(format, st.Position) + why
+	st.Message = phrase.WithPlace(st.Position, why)
 	return &st
 }

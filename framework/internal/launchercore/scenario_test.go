@@ -330,9 +330,12 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 			}
 		}
 		w.step(out, Updated{Status: status})
-	case "explained": // DEMAND STATE MESSAGE...
+	case "explained": // DEMAND STATE [REASON] MESSAGE...
 		st := offer.DemandStatus{ID: offer.DemandID(f[0]), Message: strings.Join(f[2:], " ")}
 		require.NoError(w.t, st.State.UnmarshalText([]byte(f[1])))
+		if len(f) > 2 && st.Reason.UnmarshalText([]byte(f[2])) == nil {
+			st.Message = strings.Join(f[3:], " ")
+		}
 		if _, lacks, found := strings.Cut(st.Message, "it lacks "); found {
 			st.Lacks = resource.Must(lacks).Quantities()
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -89,9 +88,8 @@ func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 	tones := map[offer.DemandState]string{offer.DemandWaiting: warn, offer.DemandGranted: good, offer.DemandInfeasible: bad}
 	row := demandRow{QueuedDemand: d, Name: demandName(d.ID), Badge: badge{cmp.Or(tones[d.State], busy), capital(d.State.String())}}
 	// The rank and the planned start are shown beside the sentence, and amounts get their units.
-	row.Reason = sentence("it " + strings.NewReplacer(
-		fmt.Sprintf("is number %d in the queue and ", d.Position), "", " and starts by "+d.Start.Format(time.RFC3339), "",
-		"lacks "+d.Lacks.String(), "lacks "+amounts(d.Lacks), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")").Replace(d.Message))
+	why := strings.Replace(d.Explain(amounts), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")", 1)
+	row.Reason = sentence("it " + why)
 	for _, v := range d.Victims {
 		if len(row.Blockers) < maxVictims && q.seesTask(v.Framework, v.Task) {
 			row.Blockers = append(row.Blockers, v)

@@ -27,6 +27,7 @@ type demandJSON struct {
 	Start         time.Time                  `json:"planned_start,omitzero"`
 	Slaves        []offer.SlaveID            `json:"planned_slaves,omitempty"`
 	Victims       []victimJSON               `json:"victims,omitempty"`
+	HoldsQuota    bool                       `json:"holds_quota,omitempty"`
 	Message       string                     `json:"message"`
 }
 
@@ -57,7 +58,7 @@ func (h *handler) queue(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 		}
 		out := demandJSON{ID: d.ID, Framework: d.Framework, FrameworkName: d.FrameworkName, Role: d.Role, State: d.State, Position: d.Position,
 			Gang: d.Gang, Priority: d.Priority, Since: d.Since.UTC(), Waiting: d.Waiting, Needs: quantities(d.Needs), Lacks: quantities(d.Lacks),
-			Start: d.Start.UTC(), Slaves: d.Slaves, Message: d.Message}
+			Start: d.Start.UTC(), Slaves: d.Slaves, HoldsQuota: d.HoldsQuota, Message: d.Message}
 		for _, victim := range d.Victims {
 			out.Victims = append(out.Victims, victimJSON(victim))
 		}

@@ -32,29 +32,6 @@ func TestProblem_SaysThatAppsAreNotChecked(t *testing.T) {
 	assert.Equal(t, "apps are not health-checked on h1", Problem(p, p.String()))
 }
 
-func TestCauseFirst_RewordsMisleadingPhrases(t *testing.T) {
-	const (
-		limit     = "it would exceed the quota limit of role a (cpus:1;mem:64)"
-		guarantee = "the free resources are kept for the guarantees of other roles"
-		aside     = "; freed resources are set aside for it"
-	)
-	for _, c := range []struct{ reason, want string }{
-		{limit + aside + "; it lacks cpus:1;mem:8; it cannot borrow", limit + "; it needs cpus:1;mem:8 more than is left; it cannot borrow"},
-		{guarantee + aside + "; it lacks cpus:1.5", guarantee + "; it needs cpus:1.5 more than is left"},
-		{"waits for resources; it lacks cpus:1", "waits for resources; it lacks cpus:1"},
-		{"no suitable slave has cpus:2 available", "no suitable slave has cpus:2 available, apart from any room kept for planned work"},
-		{"needs 1 cpus, 1 ports", "needs 1 cpu, 1 port"},
-		{"needs 0.1 cpus, 11 ports", "needs 0.1 cpus, 11 ports"},
-	} {
-		assert.Equal(t, c.want, CauseFirst(c.reason))
-	}
-}
-
-func TestCauseFirst_SaysCannotStart(t *testing.T) {
-	assert.Equal(t, "cannot start: it is too large", CauseFirst("is infeasible: it is too large"))
-	assert.Equal(t, "needs 4 cpus; cannot start: it is too large", CauseFirst("needs 4 cpus; is infeasible: it is too large"))
-}
-
 func TestCauseFirst_KeepsTheTasksOwnText(t *testing.T) {
 	const own = "the model is infeasible: it needs 1 ports\nis number 2 in the queue and late"
 	for _, lead := range []string{
@@ -67,7 +44,6 @@ func TestCauseFirst_KeepsTheTasksOwnText(t *testing.T) {
 			assert.Equal(t, lead+own, reword(lead+own))
 		}
 	}
-	assert.Equal(t, "cannot start: it is too large; last attempt: "+own, CauseFirst("is infeasible: it is too large; last attempt: "+own))
 }
 
 func TestProblem_CallsADemandQueuedWork(t *testing.T) {

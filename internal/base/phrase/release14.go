@@ -1,8 +1,42 @@
 package phrase
 
+import (
+	"strconv"
+	"strings"
+)
+
 // Release 14 reads these phrases, and its nodes may send no other sign of the case.
 const (
 	// A server's error has one of these if the request may have been carried out. See package doubt.
 	OutcomeUnknown fixed = "the outcome is unknown"
 	CarriedOut     fixed = "carried out"
 )
+
+// Release 14 reads these in the status of a demand. Frameworks pass on only its sentence.
+const (
+	WaitsBecause      fixed = "waits because "
+	NoSuitableSlave   fixed = "no suitable slave"
+	SetAsideForOthers fixed = "set aside for other waiting work"
+	BehindTasks       fixed = "it is behind tasks"
+	UnmetConstraint   fixed = "which does not meet the constraint"
+	ForeignRole       fixed = "is not among the framework's"
+	MaxDuration       fixed = ": MaxDuration "
+)
+
+const beforePlace, afterPlace = "is number ", " in the queue and "
+
+// WithPlace begins the reason for a wait with the place in the queue. Release 14 reads it there.
+func WithPlace(position int, reason string) string {
+	return beforePlace + strconv.Itoa(position) + afterPlace + reason
+}
+
+// CutPlace undoes WithPlace. The position is zero if the message begins with no place.
+func CutPlace(message string) (position int, reason string) {
+	rest, hasPlace := strings.CutPrefix(message, beforePlace)
+	number, reason, _ := strings.Cut(rest, afterPlace)
+	position, err := strconv.Atoi(number)
+	if !hasPlace || err != nil || reason == "" {
+		return 0, message
+	}
+	return position, reason
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/offer"
 )
@@ -18,7 +19,7 @@ const maxNamedRuns = 3
 // why says that free room is out of reach. The master's reason names no other work, and /queue shows
 // only what the caller may see.
 func (r *resolver) nameReservingRuns(s *subject, why string) string {
-	roomIsReserved := strings.Contains(why, "no suitable slave") || strings.Contains(why, "set aside for other waiting work")
+	roomIsReserved := phrase.NoSuitableSlave.In(why) || phrase.SetAsideForOthers.In(why)
 	if !roomIsReserved {
 		return ""
 	}
@@ -29,7 +30,7 @@ func (r *resolver) nameReservingRuns(s *subject, why string) string {
 	for _, d := range queue.Demands {
 		job, due, isRun := parseRunDemand(d.ID)
 		isOwn := s.kind == kindJob && s.id == job
-		reserves := d.State == "planned" || strings.Contains(d.Message, "set aside for it")
+		reserves := d.State == "planned" || d.HoldsQuota
 		if isRun && reserves && !isOwn && len(runs) < maxNamedRuns {
 			runs = append(runs, fmt.Sprintf("job %s's run of %s", job, due.Local().Format(time.DateTime)))
 		}

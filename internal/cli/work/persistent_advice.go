@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/volumes"
@@ -61,7 +62,7 @@ func inVolumeFlagTerms(err error) error {
 
 // withRoomAdvice is for a new volume that waits for tasks which a new time limit would not end.
 func withRoomAdvice(err error, role string) error {
-	if !errors.Is(err, volumes.ErrNoRoom) || !strings.Contains(err.Error(), "it is behind tasks") {
+	if !errors.Is(err, volumes.ErrNoRoom) || !phrase.BehindTasks.In(err.Error()) {
 		return err
 	}
 	return fmt.Errorf("%w. To take the room from running tasks, have an operator run "+

@@ -37,6 +37,7 @@ type QueueRow struct {
 	Since         time.Time                  `json:"since"`
 	Waiting       int                        `json:"waiting_units"`
 	Needs         map[string]resource.Scalar `json:"needs"`
+	HoldsQuota    bool                       `json:"holds_quota,omitempty"`
 	Message       string                     `json:"message"`
 }
 

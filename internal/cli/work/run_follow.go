@@ -205,8 +205,8 @@ func (j *runJob) warnIfInfeasible(ctx context.Context) bool {
 		j.seenSlaves = offered || j.hasSlaves(ctx)
 		return false
 	}
-	cause := strings.TrimPrefix("it "+w.Demand.Message, "it is infeasible: ")
-	j.noticef("warning: this can never start unless slaves or quotas change: %s", cmdutil.OneLine(errors.New(cause)))
+	_, cause, _ := strings.Cut(w.Demand.Message, ": ") // what precedes it only repeats the state
+	j.noticef("warning: this can never start unless slaves or quotas change: %s", cmdutil.OneLine(errors.New(cmp.Or(cause, w.Demand.Message))))
 	return true
 }
 

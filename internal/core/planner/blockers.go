@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -100,8 +101,7 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 		b.unlimited = d.status.blockers.unlimited
 		b.hasDefault = d.status.blockers.hasDefault
 	}
-	lacksQuota := why == causeLimit || why == causeHeadroom || why == causeHeadroomHeld
-	lacksRoom := noStart || lacksQuota || why == causeServices
+	lacksRoom := noStart || why.lacksQuota() || why == causeServices
 	b.noVictims = owed && lacksRoom && d.victimRetry.failures > 0
 	b.cutShort = b.noVictims && d.victimRetry.cutShort
 	if d.service && (noStart || why == causePlanned || why == causeServices) {
@@ -133,7 +133,7 @@ func (b blockers) advice() string {
 	case b.noVictims:
 		return "; it cannot free enough by preempting"
 	case b.hasDefault:
-		return "; it is behind tasks that started before role " + role + " had a time limit"
+		return "; " + string(phrase.BehindTasks) + " that started before role " + role + " had a time limit"
 	}
 	switch role {
 	case "":
@@ -141,7 +141,7 @@ func (b blockers) advice() string {
 	case "*":
 		role = "'*'"
 	}
-	return "; it is behind tasks without a time limit (an operator sets one with meros quota " + role + " --default-time DURATION)"
+	return "; " + string(phrase.BehindTasks) + " without a time limit (an operator sets one with meros quota " + role + " --default-time DURATION)"
 }
 
 // A roleTally sums amounts by role.

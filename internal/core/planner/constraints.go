@@ -18,7 +18,7 @@ func (p *Planner) constraintsInTheWay(d *demand) string {
 	if len(names) == 0 {
 		return ""
 	}
-	if p.unmetConstraint(d) == "" && !p.fitsUnconstrained(d) {
+	if unmet, _ := p.unmetConstraint(d); unmet == "" && !p.fitsUnconstrained(d) {
 		return ""
 	}
 

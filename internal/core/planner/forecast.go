@@ -149,13 +149,7 @@ func (p *Planner) Supply(number uint64, text string, coming bool) {
 	p.Changed()
 }
 
-// apply adds the supply to a status.
-func (s supply) apply(st *offer.DemandStatus) {
-	switch {
-	case s.text == "" || st.State == offer.DemandGranted:
-	case s.coming && st.State == offer.DemandInfeasible:
-		st.State, st.Message = offer.DemandWaiting, "waits for a new slave: "+s.text
-	default:
-		st.Message += "; " + s.text
-	}
+// cures reports whether a pool is adding a slave for a demand that is infeasible without it.
+func (s *supply) cures(why cause) bool {
+	return s != nil && s.coming && why.isInfeasible()
 }

@@ -226,7 +226,7 @@ func TestPool_Limits(t *testing.T) {
 		"Max":       {func(p *pool.Pool) { p.Max = 2 }, func(r *rig) { r.submit(5, 4, time.Hour) }, 2, "pool p is limited by its maximum of 2 machines"},
 		"Cost":      {func(p *pool.Pool) { p.MaxCostPerHour = 3.5 }, func(r *rig) { r.submit(5, 4, time.Hour) }, 3, "limited by its cost of 3.5 an hour"},
 		"Quota":     {func(*pool.Pool) {}, func(r *rig) { quota(r); r.submit(5, 4, time.Hour) }, 2, "quota limit of role a"},
-		"Role":      {func(p *pool.Pool) { p.Roles = []string{"b"} }, func(r *rig) { r.submit(1, 4, time.Hour) }, 0, "infeasible"},
+		"Role":      {func(p *pool.Pool) { p.Roles = []string{"b"} }, func(r *rig) { r.submit(1, 4, time.Hour) }, 0, "cannot start"},
 		"TooLarge":  {func(*pool.Pool) {}, func(r *rig) { r.submit(1, 5, time.Hour) }, 0, "no machine type of a pool can hold it"},
 		"Gang":      {func(p *pool.Pool) { p.Max = 2 }, func(r *rig) { r.gang(3, 4, time.Hour) }, 0, "a gang gets all its machines or none"},
 		"WholeGang": {func(p *pool.Pool) { p.Max = 3 }, func(r *rig) { r.gang(6, 2, time.Hour) }, 3, ""},

@@ -156,7 +156,7 @@ func TestException_OnlyAGainRenewsAHold(t *testing.T) {
 			assert.Equal(t, tc.want, r.reportsAfter(func() []mastercore.QueuedDemand {
 				step := tc.steps[min(int((r.now-lookEvery)/(20*time.Second)), len(tc.steps)-1)]
 				lacks := r.w.quantities(vec{cpus: step.lacks})
-				text := fmt.Sprintf("waits %s; freed resources are set aside for it; it lacks %v", step.obstacle, lacks)
+				text := fmt.Sprintf("waits %s; freed quota is set aside for it; it lacks %v", step.obstacle, lacks)
 				return queued(offer.DemandStatus{ID: "w1", Message: text, Lacks: lacks})
 			}))
 		})
