@@ -3,16 +3,16 @@ package framework
 import (
 	"errors"
 	"runtime"
-	"strings"
 	"weak"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 )
 
 // causeOf classifies the refusal with which a master has ended a session.
 func causeOf(r *offer.Refusal) hosted.Cause {
-	wrongPrincipal := strings.Contains(r.Message, "the connection is authenticated as") // of the Config
+	wrongPrincipal := phrase.WrongPrincipal.In(r.Message) // of the Config
 	switch {
 	case r.Reason == offer.ReasonFrameworkCompleted:
 		return hosted.Removed

@@ -210,7 +210,7 @@ func (r nodeRefusal) problem(node nodeClaim, holder *registry.SlaveRecord) offer
 		p.Advice = "If the masters of that restore still run and have the work that you need, stop these. " +
 			"To keep the work of these masters, stop the others and run: meros backup create. Without a place for backups, save a snapshot. " +
 			"Then stop these masters too, and restore again from exactly that backup, by its ID, on a host whose clock is right; see docs/backups.md."
-	case r.text == upgradeStep:
+	case r.reason == offer.ReasonUnsupported:
 		p.Advice = "Upgrade it; see docs/upgrading.md."
 	case r.reason == offer.ReasonSlaveGone:
 		p.Severity, p.Advice = offer.SeverityInfo, "To use its host again, "+newSlaveAdvice

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/internal/base/fieldname"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/strictjson"
 )
 
@@ -75,7 +76,7 @@ func (d *decoder) ignore(field, reason string) *Error {
 	if d.strict {
 		return malformed(field, reason)
 	}
-	d.warnings = append(d.warnings, field+": ignored: it "+reason)
+	d.warnings = append(d.warnings, field+": "+phrase.Ignored.String()+reason)
 	return nil
 }
 
@@ -153,13 +154,13 @@ func (d *decoder) unknown(field, name string, siblings map[string]json.RawMessag
 	known, _ := strictjson.FieldsOf(t)
 	reason, meant := fieldname.UnknownInJob, fieldname.Suggest(name, known)
 	if meant != "" {
-		reason += fieldname.DidYouMean + meant + "?"
+		reason += phrase.DidYouMean.String() + meant + "?"
 	}
 	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !hasField(siblings, meant)
 	if misspelled || d.strict {
 		return malformed(field, reason)
 	}
-	d.unknownFields = append(d.unknownFields, field+": ignored: it "+reason)
+	d.unknownFields = append(d.unknownFields, field+": "+phrase.Ignored.String()+reason)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
@@ -74,7 +75,7 @@ var (
 	// ErrTooLarge is a commit with more than MaxChanges changes or MaxCommit bytes.
 	ErrTooLarge = fmt.Errorf("store: a commit has at most %d changes and %d bytes", MaxChanges, MaxCommit)
 	// ErrFull means that the commit would exceed the store's size limit.
-	ErrFull = hosted.Mark(hosted.StoreFails, errors.New("store: the store is full"))
+	ErrFull = hosted.Mark(hosted.StoreFails, errors.New("store: "+phrase.StoreFull.String()))
 	// ErrBusy means that too many commits are waiting to be written.
 	ErrBusy = hosted.Mark(hosted.StoreFails, errors.New("store: too many commits are waiting; retry when some have completed"))
 	// ErrFenced means that another instance of the framework has taken over.

@@ -16,15 +16,27 @@ var _ isolation.Lacker = (*isolator)(nil)
 // accept in the slave's own table cannot override another table's drop, and the slave does not edit
 // the operator's rules.
 func (i *isolator) Lacks() (lacks []string) {
-	ours := []string{i.link, "mb-*", "mb-+", i.cfg.Subnet.String()}
 	const problem = "the host's firewall (%s) drops forwarded packets, so containers on the bridge reach no other host and no other host reaches them; allow them with: %s"
-	for _, chain := range firewall.Dropping(context.Background()) {
-		// A table that mentions the bridge is taken to allow it.
-		if !slices.ContainsFunc(ours, func(word string) bool { return strings.Contains(chain.Rules, word) }) {
-			lacks = append(lacks, fmt.Sprintf(problem, "chain "+chain.Name, openCommands(chain, i.link)))
-		}
+	for _, chain := range i.blockingChains() {
+		lacks = append(lacks, fmt.Sprintf(problem, "chain "+chain.Name, openCommands(chain, i.link)))
 	}
 	return lacks
+}
+
+// FirewallCommands returns only the commands of Lacks.
+func (i *isolator) FirewallCommands() (commands []string) {
+	for _, chain := range i.blockingChains() {
+		commands = append(commands, openCommands(chain, i.link))
+	}
+	return commands
+}
+
+// blockingChains takes a table that mentions the bridge to allow it.
+func (i *isolator) blockingChains() []firewall.Chain {
+	ours := []string{i.link, "mb-*", "mb-+", i.cfg.Subnet.String()}
+	return slices.DeleteFunc(firewall.Dropping(context.Background()), func(chain firewall.Chain) bool {
+		return slices.ContainsFunc(ours, func(word string) bool { return strings.Contains(chain.Rules, word) })
+	})
 }
 
 func iptablesCommands(program, link string) string {

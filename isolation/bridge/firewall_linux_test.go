@@ -87,6 +87,7 @@ func TestLacksNamesAFirewallAndHowToOpenIt(t *testing.T) {
 		}
 		require.Len(t, lacks(), 1, firewall)
 		_, commands, _ := strings.Cut(lacks()[0], "allow them with: ")
+		require.Equal(t, []string{commands}, i.(*isolator).FirewallCommands())
 		sh(commands)
 		require.Empty(t, lacks())
 		testenv.Eventually(t, "packets pass after "+commands, open)

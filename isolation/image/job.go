@@ -30,6 +30,8 @@ type answer struct {
 	Unavailable bool `json:",omitempty"`
 	// Deleted says that the Error is a deletedTagError.
 	Deleted bool `json:",omitempty"`
+	// TooLarge says that the Error is an unpack.TooLargeError.
+	TooLarge bool `json:",omitempty"`
 	// Unchanged says that the Error is errUnchanged.
 	Unchanged bool `json:",omitempty"`
 	// Top comes with Image, and is as in resolution.

@@ -26,6 +26,7 @@ func Main() {
 			Error:       err.Error(),
 			Unavailable: errors.As(err, new(unavailableError)),
 			Deleted:     errors.As(err, new(deletedTagError)),
+			TooLarge:    errors.As(err, new(unpack.TooLargeError)),
 			Unchanged:   errors.Is(err, errUnchanged),
 		})
 		os.Exit(1)

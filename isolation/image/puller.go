@@ -81,6 +81,8 @@ func (p *puller) hear() (answer, error) {
 		return a, deletedTagError{errors.New(confined.Tame(a.Error))}
 	case a.Unavailable:
 		return a, unavailableError{errors.New(confined.Tame(a.Error))}
+	case a.TooLarge:
+		return a, errors.New(confined.Tame(a.Error) + sizeAdvice)
 	case a.Error != "":
 		return a, errors.New(confined.Tame(a.Error))
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/streak"
+	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -206,9 +207,6 @@ func (s *imageStore) bring(ctx context.Context, p *puller, img *stored) error {
 	left, entries := s.cfg.MaxImage, 0
 	for i, id := range img.Layers {
 		if err := s.layer(ctx, p, i, id, min(left, s.cfg.MaxBytes)); err != nil {
-			if strings.Contains(err.Error(), "bytes when unpacked") { // only text comes from the puller
-				err = fmt.Errorf("%w"+sizeAdvice, err)
-			}
 			return fmt.Errorf("layer %d of %d: %w", i+1, len(img.Layers), err)
 		}
 		var info layerInfo
@@ -216,7 +214,7 @@ func (s *imageStore) bring(ctx context.Context, p *puller, img *stored) error {
 			return err
 		}
 		if left -= info.Bytes; left < 0 {
-			return fmt.Errorf("its layers have more than %d bytes when unpacked, the most that is allowed"+sizeAdvice, s.cfg.MaxImage)
+			return fmt.Errorf("its layers have %w"+sizeAdvice, unpack.TooLargeError(s.cfg.MaxImage))
 		}
 		if entries += info.Entries; entries > s.cfg.MaxEntries {
 			return fmt.Errorf("its layers have more than %d entries, the most that is allowed", s.cfg.MaxEntries)

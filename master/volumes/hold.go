@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
@@ -80,7 +81,7 @@ func (h *hold) begin(ctx context.Context, q marathonapi.VolumeRequest) error {
 	}
 
 	h.release(ctx) // only the answer may have been lost
-	if statusOf(err) == http.StatusConflict && strings.Contains(strings.ToLower(err.Error()), "another command") {
+	if statusOf(err) == http.StatusConflict && phrase.VolumesHeld.In(strings.ToLower(err.Error())) {
 		return volumeapi.Mark(err, ErrHeld) // released frameworks have no code for this
 	}
 	return err

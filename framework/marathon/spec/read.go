@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/internal/base/fieldname"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -314,7 +315,7 @@ func (o *object) unknown(name string) {
 
 	reason, meant := fieldname.UnknownInApp, fieldname.Suggest(name, o.known)
 	if meant != "" {
-		reason += fieldname.DidYouMean + meant + "?"
+		reason += phrase.DidYouMean.String() + meant + "?"
 	}
 	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !slices.Contains(o.given, meant)
 	if misspelled || o.reader.Strict {

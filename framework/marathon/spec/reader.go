@@ -1,5 +1,7 @@
 package spec
 
+import "github.com/meros-project/meros/internal/base/phrase"
+
 // A Reader reads the definitions of one request and collects what it ignores. The zero value is
 // lenient, like the original Marathon, except that it refuses a misspelled field.
 type Reader struct {
@@ -38,7 +40,7 @@ func (r *Reader) warn(path, text string) {
 // warnOfUnknown has room beyond the other warnings, which must not hide a field that meros apply refuses.
 func (r *Reader) warnOfUnknown(path, reason string) {
 	if len(r.Warnings) < 2*maxProblems {
-		r.Warnings = append(r.Warnings, path+": ignored: it "+reason)
+		r.Warnings = append(r.Warnings, path+": "+phrase.Ignored.String()+reason)
 	}
 }
 
@@ -47,7 +49,7 @@ func (c *checker) ignored(path, reason string) {
 	if c.reader.Strict {
 		c.add(path, "%s", reason)
 	} else {
-		c.reader.Ignore(path, "ignored: it "+reason)
+		c.reader.Ignore(path, phrase.Ignored.String()+reason)
 	}
 }
 

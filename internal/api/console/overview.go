@@ -66,7 +66,7 @@ func buildOverview(q *request) (any, error) {
 	o.addWork(q)
 	o.Use = q.measureUse(top.Query{By: top.ByRoles, PreferReports: true})
 	o.Events = q.events(overviewEvents, func(e *host.Event) bool {
-		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once
+		return e.Name != "slave admitted" && e.Name != "framework admitted" // "registered" or "subscribed" follows at once
 	})
 	return o, nil
 }

@@ -2,15 +2,17 @@ package jobclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/sendonce"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -70,7 +72,8 @@ func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal, w
 	deadline := time.Now().Add(recovery.Window)
 	for {
 		err := c.do(sendonce.Mark(ctx), http.MethodPost, jobPath(id)+"/signal", s, nil)
-		early := err != nil && strings.Contains(err.Error(), "it is not running yet")
+		refusal, refused := errors.AsType[*client.Error](err)
+		early := refused && refusal.Reason == offer.ReasonConditionFailed || err != nil && phrase.NotRunningYet.In(err.Error())
 		if !early || time.Now().After(deadline) {
 			return err
 		}

@@ -11,10 +11,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/doubt"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/master/client"
@@ -106,7 +106,7 @@ func (a *answer) classifyRefusal() {
 		a.outcome = absent
 	case doubt.InAnswer(a.status, a.header, text):
 		a.outcome = interrupted
-	case a.status != http.StatusServiceUnavailable, strings.Contains(text, "the store is full"):
+	case a.status != http.StatusServiceUnavailable, phrase.StoreFull.In(text):
 		a.outcome = answered
 	default:
 		a.outcome = unavailable

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/phrase"
 )
 
 // The defaults of Limits, and the limit on nesting.
@@ -165,7 +167,7 @@ func exceeded(open []level, format string, args ...any) error {
 		}
 	}
 	if len(path) == 0 {
-		return fmt.Errorf("the top level "+format, args...)
+		return fmt.Errorf(phrase.TopLevel.String()+format, args...)
 	}
 	return fmt.Errorf("field %.120q %s", bytes.TrimPrefix(path, []byte(".")), fmt.Sprintf(format, args...))
 }

@@ -9,9 +9,25 @@ import (
 // These messages are as released builds have stored or sent them.
 func TestPhrases_MatchReleasedMessages(t *testing.T) {
 	for p, message := range map[fixed]string{
-		UnconfirmedKill: "its slave does not answer; the task may still run, and is killed when the slave returns",
-		OutcomeUnknown:  "the master lost leadership; the outcome is unknown",
-		CarriedOut:      "The request may have been carried out.",
+		UnconfirmedKill:   "its slave does not answer; the task may still run, and is killed when the slave returns",
+		DependencyFailed:  `not started because of a dependency: "a" has succeeded`,
+		Parked:            "parked: the input has changed",
+		ForDemand:         `for demand "a#1" of "f-1" in role *`,
+		OutcomeUnknown:    "the master lost leadership; the outcome is unknown",
+		CarriedOut:        "The request may have been carried out.",
+		WrongPrincipal:    `principal "bob": the connection is authenticated as "eve"`,
+		StoreFull:         "store: the store is full",
+		NotRunningYet:     `signal job "a": it is not running yet`,
+		SplitRequest:      "The request creates 4097 apps at once, must be at most 4096: split it into smaller requests.",
+		TopLevel:          "the top level has more than 10 entries",
+		ObjectDeleted:     `does not have the UID "u": that object was deleted`,
+		Ignored:           "/cpu: ignored: it is not a field",
+		DidYouMean:        "is not a field; did you mean cpus?",
+		KilledBy:          "killed by an operator",
+		Reclaimed:         "the slave's machine is being reclaimed by its provider",
+		WaitsBecause:      "waits because the cluster is on hold",
+		NoSuitableSlave:   "no suitable slave has cpus:2 available",
+		SetAsideForOthers: "the free resources are set aside for other waiting work",
 	} {
 		assert.True(t, p.In(message), "%q is not in %q", p, message)
 	}

@@ -12,6 +12,29 @@ const (
 	CarriedOut     fixed = "carried out"
 )
 
+// Release 14 reads these in refusals.
+const (
+	WrongPrincipal fixed = "the connection is authenticated as"
+	StoreFull      fixed = "the store is full"
+	NotRunningYet  fixed = "it is not running yet"
+	VolumesHeld    fixed = "another command" // Marathon's begins with a capital
+	SplitRequest   fixed = ": split it into smaller requests."
+	TopLevel       fixed = "the top level "
+	ObjectDeleted  fixed = "that object was deleted"
+)
+
+// Release 14 reads these in a warning about a field of an app or a job.
+const (
+	Ignored    fixed = "ignored: it "
+	DidYouMean fixed = "; did you mean "
+)
+
+// Release 14 reads these in the status of a task.
+const (
+	KilledBy  fixed = "killed by "
+	Reclaimed fixed = "the slave's machine is being reclaimed by its provider"
+)
+
 // Release 14 reads these in the status of a demand. Frameworks pass on only its sentence.
 const (
 	WaitsBecause      fixed = "waits because "

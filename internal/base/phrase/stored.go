@@ -9,6 +9,13 @@ const (
 	// UnconfirmedKill marks a killed attempt that a new leader must kill again. The record's reason
 	// cannot say that, because it may have to say why the job was killed.
 	UnconfirmedKill fixed = "its slave does not answer; the task may still run, and is killed when the slave returns"
+
+	// DependencyFailed begins the message of a job that was dropped because of another.
+	DependencyFailed fixed = "not started because of a dependency: "
+	// Parked begins the error of an attempt that has parked its call.
+	Parked fixed = "parked: "
+	// ForDemand begins the reason for which a pool has added a machine.
+	ForDemand fixed = "for demand "
 )
 
 // WithoutStderr returns a status message for a caller who may not read the task's output.

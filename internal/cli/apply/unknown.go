@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/fieldname"
+	"github.com/meros-project/meros/internal/base/phrase"
 )
 
 // noteWarning passes on a server's warning about d, of the form "FIELD: text". One about an unknown
@@ -14,14 +15,16 @@ func (d *definition) noteWarning(warning string) {
 	if d.kind == kindJob {
 		unknown = fieldname.UnknownInJob
 	}
-	field, hint, isUnknown := strings.Cut(warning, ": ignored: it "+unknown)
+	field, reason, _ := phrase.Ignored.Cut(warning)
+	field = strings.TrimSuffix(field, ": ")
+	hint, isUnknown := strings.CutPrefix(reason, unknown)
 
 	switch {
 	case !isUnknown:
 		field, text, _ := strings.Cut(warning, ": ")
 		d.warn(field, "%s", text)
 	case d.mayIgnore(field, hint):
-		d.warn(field, "ignored: it %s%s", unknown, hint)
+		d.warn(field, "%s%s", phrase.Ignored, reason)
 	case hint != "":
 		d.problems = append(d.problems, d.problem(field, "%s%s", unknown, hint))
 	default:
@@ -33,7 +36,7 @@ func (d *definition) noteWarning(warning string) {
 // anchor. hint is the server's suggestion, if any.
 func (d *definition) mayIgnore(field, hint string) bool {
 	name, v := d.find(field)
-	meant := strings.TrimSuffix(strings.TrimPrefix(hint, fieldname.DidYouMean), "?")
+	meant := strings.TrimSuffix(phrase.DidYouMean.Replace(hint, ""), "?")
 	holdsAnchor := v != nil && v.hasAnchor && !fieldname.IsNearMiss(name, meant)
 	return holdsAnchor || fieldname.IsComment(name) || d.kind != kindJob && fieldname.IsOriginal(field)
 }

@@ -194,16 +194,19 @@ func ArgsOfUse(cmd *cobra.Command, args []string) error {
 
 // inFlagTerms rewords the client's errors about TLS so that they name the flags to change.
 func inFlagTerms(err error) string {
-	if !errors.As(err, new(*client.SecurityError)) {
+	failure, ok := errors.AsType[*client.SecurityError](err)
+	if !ok {
 		return err.Error()
 	}
+
 	const flags = "--tls-ca, --tls-cert and --tls-key"
-	return strings.NewReplacer(
-		string(client.PlainTextRefused), string(client.PlainTextRefused)+": set "+flags+", or --insecure",
-		string(client.ServerNotTrusted), "its certificate is not trusted by --tls-ca",
-		string(client.ClientNotTrusted), "it does not trust --tls-cert",
-		string(client.WrongRole), "its certificate does not fit --tls-domain",
-		string(client.ServerWantsTLS), "the master wants TLS: set "+flags,
-		string(client.ServerHasNoTLS), "the master speaks plain text: leave out "+flags,
-	).Replace(err.Error())
+	inFlags := map[client.Problem]string{
+		client.PlainTextRefused: string(client.PlainTextRefused) + ": set " + flags + ", or --insecure",
+		client.ServerNotTrusted: "its certificate is not trusted by --tls-ca",
+		client.ClientNotTrusted: "it does not trust --tls-cert",
+		client.WrongRole:        "its certificate does not fit --tls-domain",
+		client.ServerWantsTLS:   "the master wants TLS: set " + flags,
+		client.ServerHasNoTLS:   "the master speaks plain text: leave out " + flags,
+	}[failure.Problem]
+	return strings.Replace(err.Error(), string(failure.Problem), inFlags, 1)
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -111,7 +111,7 @@ func selectAndChange(f *batchFilter, done, warning string, do func(*jobclient.Cl
 
 // isParkedOrInWait includes a parked call that is being probed, which only its last attempt shows.
 func isParkedOrInWait(j job.Job) bool {
-	return j.Reason == job.ReasonParked || j.Reason == job.ReasonWait || strings.HasPrefix(j.Error, "parked: ")
+	return j.Reason == job.ReasonParked || j.Reason == job.ReasonWait || phrase.Parked.Begins(j.Error)
 }
 
 // changeSelected passes over the jobs that refuse the change, since they may have gone on meanwhile.

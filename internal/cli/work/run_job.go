@@ -16,8 +16,8 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/master/client"
@@ -289,7 +289,7 @@ func displaced(st *offer.Status) bool { return taskend.Of(st).Displaced() }
 func (j *runJob) displacement(st *offer.Status) string {
 	if taskend.Of(st) == taskend.Drained {
 		how := "drained"
-		if st.Message == message.ReclaimedText {
+		if phrase.Reclaimed.In(st.Message) {
 			how = "reclaimed by its provider"
 		} else if st.Reason == offer.ReasonShuttingDown {
 			how = "stopped"
@@ -463,7 +463,7 @@ func (j *runJob) failure(st *offer.Status, late bool) error {
 		j.noticef("%s%s (%s)", who, message, st.Reason)
 	case displaced(st):
 		j.noticef("%s%s (%s)", who, j.displacement(st), st.Reason)
-	case st.State == offer.Killed && !j.killed && strings.HasPrefix(message, "killed by "): // meros kill
+	case st.State == offer.Killed && !j.killed && phrase.KilledBy.Begins(message): // meros kill
 		j.noticef("%s%s", who, message)
 	case j.flags.mpi && !j.killed && st.Exit.Signal == 0: // its output names the rank
 		j.noticef("the MPI job has failed: %s", st.Exit)

@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -122,10 +123,11 @@ func (c *Core) killByOperator(principal string, m *message.Operate) *offer.Refus
 	if _, killed := c.killing[slot]; killed {
 		return nil
 	}
-	text := "killed by an operator"
+	killer := "an operator"
 	if principal != "" {
-		text = "killed by " + short(principal)
+		killer = short(principal)
 	}
+	text := phrase.KilledBy.String() + killer
 	c.evict(slot, offer.Refuse(offer.ReasonNone, text), nil)
 	c.note(Note{Event: "task killed", Framework: m.Framework, Task: m.Task, Slave: s.info.ID, Text: text})
 	return nil

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/master/pool"
 )
@@ -87,12 +87,12 @@ func (s *search) reason(d int) string { return reasonFor(&s.demands[d]) }
 
 // reasonFor is stored with each machine and identifies its order, so its form is fixed. Users see shownReason.
 func reasonFor(w *planner.Waiting) string {
-	return fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
+	return fmt.Sprintf("%s%.64q of %.64q in role %.64s", phrase.ForDemand, w.ID, w.Framework, w.Role)
 }
 
 // shownReason names the job in place of its demand.
 func shownReason(reason string) string {
-	if rest, found := strings.CutPrefix(reason, "for demand "); found {
+	if _, rest, found := phrase.ForDemand.Cut(reason); found {
 		return "for " + withoutNumber(rest)
 	}
 	return reason

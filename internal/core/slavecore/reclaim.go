@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -56,7 +57,7 @@ func (r *reclaim) tighten(ordered *offer.Drain) *offer.Drain {
 // drainText tells a task's owner why the slave ends or refuses it.
 func (c *Core) drainText() string {
 	if c.reclaim != nil {
-		return message.ReclaimedText
+		return phrase.Reclaimed.String()
 	}
 	return "the slave is draining"
 }

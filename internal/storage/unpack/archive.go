@@ -87,7 +87,7 @@ func (d *drain) Read(b []byte) (int, error) {
 		limit += volumetar.MaxHoles
 	}
 	if d.n > limit {
-		return n, fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", d.m.o.MaxBytes)
+		return n, TooLargeError(d.m.o.MaxBytes)
 	}
 	if tooMuch := d.m.checkRatio(d.n); tooMuch != nil {
 		return n, tooMuch

@@ -118,7 +118,7 @@ func (m *meter) wrote(n int) error {
 	case m.out > m.o.MaxBytes && m.o.Volume:
 		return volumetar.TooLarge(m.o.MaxBytes)
 	case m.out > m.o.MaxBytes:
-		return fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", m.o.MaxBytes)
+		return TooLargeError(m.o.MaxBytes)
 	}
 	if err := m.checkRatio(m.out); err != nil {
 		return err
@@ -157,4 +157,11 @@ func (u unpacked) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return u.w.Write(b)
+}
+
+// A TooLargeError is the MaxBytes that an archive has exceeded.
+type TooLargeError int64
+
+func (e TooLargeError) Error() string {
+	return fmt.Sprintf("more than %d bytes when unpacked, the most that is allowed", int64(e))
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/host/firewall"
-	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -17,7 +16,7 @@ const firewallCheckEvery = 15 * time.Second
 // keeps looking, because Docker may start after the slave.
 func (n *Network) WatchFirewall(ctx context.Context) {
 	server := n.discovery.server
-	bridge, _ := n.bridge.(isolation.Lacker)
+	bridge, _ := n.bridge.(interface{ FirewallCommands() []string })
 	for last := ""; ctx.Err() == nil && (server != nil || bridge != nil); {
 		var commands []string
 		wait := time.Second
@@ -29,10 +28,7 @@ func (n *Network) WatchFirewall(ctx context.Context) {
 		}
 		if bridge != nil {
 			wait = firewallCheckEvery
-			for _, lack := range bridge.Lacks() {
-				_, command, _ := strings.Cut(lack, "allow them with: ")
-				commands = append(commands, command)
-			}
+			commands = append(commands, bridge.FirewallCommands()...)
 		}
 		fix := strings.Join(commands, " && ")
 		switch fix {

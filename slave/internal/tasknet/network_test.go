@@ -70,7 +70,7 @@ type fakeBridge struct {
 	restores int
 }
 
-func (b *fakeBridge) Lacks() (lacks []string) {
+func (b *fakeBridge) FirewallCommands() (lacks []string) {
 	if len(b.lacks) > 0 {
 		lacks, b.lacks = b.lacks[0], b.lacks[1:]
 	}
@@ -84,8 +84,7 @@ func (b *fakeBridge) RestoreRules(context.Context) (bool, error) {
 
 func TestWatchFirewall_ReportsEachChangeWithWholeCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const lack = "forwarded packets; allow them with: "
-		short, long := []string{lack + "one", lack + "two"}, []string{lack + strings.Repeat("x", offer.MaxProblemText)}
+		short, long := []string{"one", "two"}, []string{strings.Repeat("x", offer.MaxProblemText)}
 		n := newBareNetwork(t)
 		n.FindIsolators(isolation.Chain{&fakeBridge{lacks: [][]string{nil, short, short, long}}})
 		var advice []string

@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -98,7 +99,7 @@ func (o *object) removalChanges() []keyvalue.Change {
 // planMetadata completes an Apply.
 func (c *Core) planMetadata(o *object, q *Request, next *Metadata) *offer.Refusal {
 	if q.UID != "" && q.UID != o.meta.UID {
-		return c.refusal(offer.ReasonConditionFailed, o.name, "does not have the UID %.40q: that object was deleted", q.UID)
+		return c.refusal(offer.ReasonConditionFailed, o.name, "does not have the UID %.40q: %s", q.UID, phrase.ObjectDeleted)
 	}
 	if err := validateLabels(q.Labels); err != nil {
 		return c.refusal(offer.ReasonInvalidField, o.name, "%v", err)

@@ -2,11 +2,11 @@ package queue
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -41,7 +41,7 @@ func (j *record) failureReason() job.Reason {
 		return job.ReasonUnhealthy
 	}
 	switch {
-	case st.State == offer.Dropped && strings.HasPrefix(st.Message, droppedPrefix):
+	case st.State == offer.Dropped && phrase.DependencyFailed.Begins(st.Message):
 		return job.ReasonDependency
 	case j.isArray():
 		return job.ReasonChildren

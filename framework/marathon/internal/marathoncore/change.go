@@ -6,6 +6,7 @@ import (
 	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
 )
@@ -252,7 +253,7 @@ func checkCommitSize(changes []Change) *spec.Error {
 		bytes += len(changes[n].Key) + len(changes[n].Value)
 	}
 	if len(changes) > kvtable.MaxChanges || bytes > kvtable.MaxCommit {
-		return Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes: split it into smaller requests.",
+		return Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes"+phrase.SplitRequest.String(),
 			len(changes), bytes, kvtable.MaxChanges, kvtable.MaxCommit)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/lenient"
 	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
 )
@@ -213,7 +214,7 @@ func (c *Core) checkNewApps(h *change, ids []string) *spec.Error {
 	if err := h.claim(ids...); err != nil { // the count says what exists
 		return err
 	}
-	return Errorf(422, "The request creates %d apps at once, must be at most %d: split it into smaller requests.", added, kvtable.MaxChanges)
+	return Errorf(422, "The request creates %d apps at once, must be at most %d%s", added, kvtable.MaxChanges, phrase.SplitRequest)
 }
 
 // killInstances ends instances by their ids, or those of an app on a host.
