@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/mesosv1"
@@ -163,7 +164,7 @@ func TestOperatorsHearWhatBecameOfTheirChanges(t *testing.T) {
 		{gone, "404 no", refuse(offer.ReasonUnknownID)},
 		{reserve, "400 no", refuse(offer.ReasonInvalidField)},
 		{drain, "503 no", refuse(offer.ReasonLimitReached)},
-		{reserve, "503 deposed; the outcome is unknown", offer.Refuse(offer.ReasonNotLeader, "deposed; the outcome is unknown")},
+		{reserve, "503 deposed; the outcome is unknown", doubt.Mark(offer.Refuse(offer.ReasonNotLeader, "deposed; the outcome is unknown"))},
 		{drain, "503 the outcome is unknown", errors.New("the outcome is unknown")},
 	} {
 		calls, answers["s"] = nil, c.says
