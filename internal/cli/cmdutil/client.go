@@ -208,5 +208,5 @@ func inFlagTerms(err error) string {
 		client.ServerWantsTLS:   "the master wants TLS: set " + flags,
 		client.ServerHasNoTLS:   "the master speaks plain text: leave out " + flags,
 	}[failure.Problem]
-	return strings.Replace(err.Error(), string(failure.Problem), inFlags, 1)
+	return strings.ReplaceAll(err.Error(), string(failure.Problem), inFlags)
 }

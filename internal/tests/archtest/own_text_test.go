@@ -40,7 +40,7 @@ var toleratedMatches = map[string][]string{
 	"internal/host/services/rules.go":    {" iif lo"},
 	"internal/proto/wire/task.go":        {"this task "},
 
-	// Our own text, where a miss changes only what a person reads. Do not add to these.
+	// Our own text, where a miss changes only how something is shown. Do not add to these.
 	"framework/launcher/http_spec.go":         {"; use Task.Health"},
 	"framework/task/errors.go":                {"task: call "},
 	"internal/api/problemlist/problemlist.go": {"`meros apply FILE`"},
