@@ -107,7 +107,6 @@ func (s *simCluster) requireNoRestart() {
 }
 
 func TestOnLoss_ATaskAwaitsItsData(t *testing.T) {
-	database := script{Keys: keys(1), Volume: true}
 	for name, meanwhile := range map[string]func(*simCluster){
 		"Steady":   func(*simCluster) {},
 		"Takeover": (*simCluster).restart,

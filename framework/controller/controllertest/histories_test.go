@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/controllercore"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/testutil/histories"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -86,7 +87,12 @@ func (s shards) RollBack(to histories.Spec) {
 }
 
 func (s shards) Kill(d time.Duration) { s.c.KillControllers(d) }
-func (s shards) GiveUp(volume string) { s.c.Fatalf("a controller cannot give up %s", volume) }
+
+func (s shards) GiveUp(volume string) {
+	for _, h := range []kindapi.Hold{{Token: "t", Filled: []int{0}}, {Token: "t", Release: true}} {
+		s.c.request(controllercore.Request{Verb: controllercore.Hold, Name: "db", Volumes: strings.TrimSuffix(volume, ".0"), Hold: h})
+	}
+}
 
 func (s shards) Adopt(volume string) {
 	s.c.request(controllercore.Request{Verb: controllercore.Adopt, Name: "db", Volumes: strings.TrimSuffix(volume, ".0")})

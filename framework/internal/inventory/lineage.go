@@ -54,7 +54,8 @@ type CopyState string
 const (
 	// Recorded volumes are an original, or a copy whose move has finished.
 	Recorded CopyState = ""
-	// Filling is a copy on which no task has started. It has at most the data of its source.
+	// Filling is a copy on which no task has started. It has at most the data of its source. Without
+	// a stamp, it is a controller's volumes that were made to await data.
 	Filling CopyState = "filling"
 	// Untracked is a copy that an earlier release made without recording the end of the move. It
 	// may be incomplete, or have the newest data.
@@ -73,11 +74,16 @@ func stateIn(labels []resource.Label) CopyState {
 	return Untracked
 }
 
-// MarkCopy returns the labels for new volumes that are yet to be filled.
+// MarkCopy is MarkFilling for volumes with a stamp, and leaves other labels alone.
 func MarkCopy(labels []resource.Label) []resource.Label {
 	if stampIn(labels) == (Stamp{}) {
 		return labels
 	}
+	return MarkFilling(labels)
+}
+
+// MarkFilling returns the labels for new volumes that are yet to be filled.
+func MarkFilling(labels []resource.Label) []resource.Label {
 	return append(slices.Clip(labels), resource.Label{Key: stateLabel, Value: string(Filling)})
 }
 
@@ -145,6 +151,8 @@ func Newest(sets []*Set) (newest *Set, certain bool) {
 func (s *Set) describe() string {
 	what := fmt.Sprintf("volume %s on %s", s.ID, s.Hostname)
 	switch {
+	case s.State == Filling && s.Generation == 0:
+		return what + " (made to await data, and may be empty)"
 	case s.State == Filling:
 		return what + fmt.Sprintf(" (a copy of generation %d, which may be incomplete)", s.Reach())
 	case s.State != Recorded:

@@ -76,6 +76,8 @@ var regressions = []history{
 	{{scale, 0, settle}, {save, 0, settle}, {twice, 0, moment}, {onHold, 3, settle}},
 	// The restored record is of a launch that was to create the volume.
 	{{midway, 0, settle}, {remove, 0, settle}, {scale, 0, settle}, {restore, 2, settle}},
+	// The restored record is of a volume that was deleted.
+	{{scale, 3, settle}, {save, 0, settle}, {remove, 0, settle}, {restore, 1, settle}, {restore, 0, settle}},
 	// The second snapshot is saved on hold.
 	{{save, 3, settle}, {onHold, 2, moment}, {save, 2, settle}, {restore, 1, settle}, {scale, 3, settle}},
 	// The automatic rollback of another app must keep a new database, and revert an old one.

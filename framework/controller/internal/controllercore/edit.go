@@ -160,7 +160,7 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	}
 	id := c.newTaskID(o, s.Key)
 	t := &task{key: s.Key, template: &s.Template, size: len(text), taskRecord: taskRecord{
-		ID: id, ChecksFields: true,
+		ID: id, ChecksFields: true, Verified: c.restored,
 		Serial: c.serial, Revision: s.Revision, Set: s.Set, Members: make([]member, len(s.Tasks()))}}
 	c.beginUptime(t)
 	for i := range t.Members {
@@ -181,6 +181,7 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 		}
 		t.ID, t.Progress = idle.ID, idle.Progress // the launcher finds volumes by the task's ID
 		t.Outranks = idle.Outranks
+		t.Verified = idle.Verified
 		t.Empty = slices.DeleteFunc(s.volumeNumbers(), func(n int) bool { return !slices.Contains(idle.Empty, n) })
 	}
 	return t, text, nil

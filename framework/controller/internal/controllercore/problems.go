@@ -119,7 +119,7 @@ func (c *Core) problemsOf(o *object) (list []offer.Problem) {
 	if p, is := o.availability.problem(c.now, get); is {
 		add(p)
 	}
-	for _, p := range o.volumeProblems() {
+	for _, p := range c.volumeProblems(o) {
 		add(p)
 	}
 	tasks := o.tasks.Values()

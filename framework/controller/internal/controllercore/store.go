@@ -88,6 +88,8 @@ type taskRecord struct {
 	VolumeRole string `json:",omitempty"` // empty without volumes
 	// Empty has the numbers of the volumes that await data.
 	Empty []int `json:",omitempty"`
+	// Verified is the time of the last restore, if its volumes were listed or made since then.
+	Verified time.Time `json:",omitzero"`
 	// Outranks is the latest generation of the key's volumes that an operator has decided against.
 	Outranks int64 `json:",omitempty"`
 	// Crashes counts the failures up to Crashed that followed each other within crashWindow.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
@@ -13,8 +14,8 @@ import (
 )
 
 // An object that is created with AwaitData starts no task on empty volumes, nor does a key whose
-// volumes were on a slave that is gone. The launcher only creates the volumes, and the task stays
-// parked until a client reports each of them as filled.
+// volumes are missing after a restore, or were on a slave that is gone. The launcher only creates the
+// volumes, and the task stays parked until a client reports each of them as filled.
 
 // creationTime allows for the launcher, which asks for the volumes only once its outcomes are stored.
 const creationTime = 20 * time.Second
@@ -68,6 +69,7 @@ func (c *Core) launchOrCreate(o *object, t *task) {
 	}
 	run := t.template.instantiate(o, t).Task
 	run.VolumesOnly = true
+	run.VolumeLabels = inventory.MarkFilling(run.VolumeLabels) // for a store that forgets the wait
 	run.Retry = &core.Retry{Losses: core.Never}
 	c.members[t.ID] = memberRef{o, t, 0}
 	c.effect(Launch{t.ID, launchercore.Saved{Task: run, Progress: t.Progress}})
@@ -118,7 +120,7 @@ func (c *Core) serveFilled(o *object, ask Asked) {
 }
 
 // awaitedProblem lacks its subject.
-func (t *task) awaitedProblem() offer.Problem {
+func (c *Core) awaitedProblem(t *task) offer.Problem {
 	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical,
 		Message: "has a task, " + t.key + ", that does not start: it waits for the data of its volumes",
 		Advice:  recoverAdvice(launchercore.VolumeID(t.ID, t.Empty[0]))}
@@ -126,6 +128,9 @@ func (t *task) awaitedProblem() offer.Problem {
 		p.Message += ", which are not created yet"
 		p.Advice = "See what they wait for with meros queue. Then bring the data back with meros volumes restore VOLUME FILE, " +
 			"or start empty with meros volumes delete VOLUME"
+	}
+	if !c.restored.IsZero() { // the key may have got other volumes since the backup
+		p.Advice = "After a restore, first start every absent slave. " + p.Advice
 	}
 	return p
 }

@@ -41,12 +41,18 @@ func (o *object) newestRival(t *task) *inventory.Set {
 	return slices.MaxFunc(rivals, func(x, y *inventory.Set) int { return cmp.Compare(generationOf(x.Task), generationOf(y.Task)) })
 }
 
-// outranking returns a record whose volumes no present orphan of its key is a rival of.
+// outranking returns a record whose volumes no other present ones of its key are a rival of.
 func (o *object) outranking(t *task, record taskRecord) taskRecord {
+	var latest int64
+	if t.Progress.Home != "" { // they become an orphan if the record names others
+		latest = generationOf(string(t.ID))
+	}
 	for _, s := range o.orphansOf(t) {
-		if n := generationOf(s.Task); n > generationOf(string(record.ID)) {
-			record.Outranks = max(record.Outranks, n)
-		}
+		latest = max(latest, generationOf(s.Task))
+	}
+
+	if latest > generationOf(string(record.ID)) {
+		record.Outranks = max(record.Outranks, latest)
 	}
 	return record
 }

@@ -160,6 +160,10 @@ func (c *Core) applyFindings(o *object) {
 			c.findVolumes(o, t, f.list)
 		}
 		c.settleRivals(o, t, f.list)
+		if f.list.Has(string(t.ID), t.Progress.Home) && !t.Verified.Equal(c.restored) {
+			t.Verified = c.restored
+			c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+		}
 		for _, s := range f.list.Of(string(t.ID)) {
 			if s.Slave == t.Progress.Home {
 				t.listed = &s.ListedVolume
@@ -179,15 +183,8 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	if t.awaitsData() {
 		leftToLauncher = !t.parked || c.now.Before(t.createdBy)
 	}
-	// Someone has destroyed its volumes or given up their slave, so the key gets new ones.
 	if !leftToLauncher && list.Lacks(string(t.ID), t.Progress.Home) {
-		if slices.Contains(list.Gone, t.Progress.Home) && t.template.WaitsOnLoss() {
-			t.Empty = t.template.volumeNumbers()
-		}
-		c.giveUpVolumes(t)
-		t.ID = c.newTaskID(o, t.key)
-		t.Progress = core.Progress{}
-		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+		c.replaceMissingVolumes(o, t, slices.Contains(list.Gone, t.Progress.Home))
 	}
 	if t.Progress.Home != "" { // a slave may return with a rival
 		c.survey.poll.Want(c.now.Add(inventory.Urgent))
@@ -206,6 +203,25 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	default:
 		c.survey.poll.Want(c.now.Add(inventory.Urgent))
 	}
+}
+
+// replaceMissingVolumes gives a key new volumes. Its task starts on them at once only if someone has
+// asked for that, by RestartOnLoss or by deleting the old ones. A restore may be meant to undo a
+// deletion, so only a later one counts.
+func (c *Core) replaceMissingVolumes(o *object, t *task, slaveGone bool) {
+	waits := !t.Verified.Equal(c.restored)
+	if slaveGone {
+		waits = t.template.WaitsOnLoss()
+	}
+	if waits {
+		t.Empty = t.template.volumeNumbers()
+	}
+
+	c.giveUpVolumes(t)
+	t.ID = c.newTaskID(o, t.key)
+	t.Progress = core.Progress{}
+	t.Verified = c.restored
+	c.save(o, o.key(taskPrefix, t), &t.taskRecord)
 }
 
 func keyOf(s *inventory.Set) string { return keyOfTask(s.Task) }
@@ -241,6 +257,11 @@ func (t taskRecord) on(s *inventory.Set) taskRecord {
 	t.Progress = core.Progress{Home: s.Slave}
 	t.Live, t.Outranks = false, 0
 	t.Empty = nil
+	if s.State == inventory.Filling {
+		for n := range s.Count {
+			t.Empty = append(t.Empty, n)
+		}
+	}
 	return t
 }
 
@@ -250,6 +271,7 @@ func (c *Core) adopt(o *object, t *task, s *inventory.Set) {
 	o.orphans = slices.DeleteFunc(o.orphans, func(other *inventory.Set) bool { return other == s })
 	t.taskRecord = o.outranking(t, t.on(s))
 	t.Progress.Attempts = c.endStraysOn(o, s)
+	t.Verified = c.restored
 	c.launchOrPark(o, t)
 	c.publish(o)
 }
@@ -317,18 +339,21 @@ func (c *Core) ownerlessProblems() (list []offer.Problem) {
 	return list
 }
 
+// awaitsAdoption reports whether an orphan may have the data that a parked task lacks.
+func (o *object) awaitsAdoption(t *task) bool {
+	lacksData := t.Progress.Home == "" || t.awaitsData()
+	return t.parked && lacksData && len(o.orphansOf(t)) > 0
+}
+
 // volumeProblems lack their subject.
-func (o *object) volumeProblems() (list []offer.Problem) {
+func (c *Core) volumeProblems(o *object) (list []offer.Problem) {
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, func(t *task) bool { return t.notResized != "" }); i >= 0 {
 		list = append(list, inventory.NotResized(tasks[i].notResized))
 	}
-	awaitsData := func(t *task) bool {
-		awaitsAdoption := t.Progress.Home == "" && len(o.orphansOf(t)) > 0
-		return t.awaitsData() && !t.Stopping && !awaitsAdoption
-	}
+	awaitsData := func(t *task) bool { return t.awaitsData() && !t.Stopping && !o.awaitsAdoption(t) }
 	if i := slices.IndexFunc(tasks, awaitsData); i >= 0 {
-		list = append(list, tasks[i].awaitedProblem())
+		list = append(list, c.awaitedProblem(tasks[i]))
 	}
 	if len(o.orphans) == 0 || o.Generation == 0 {
 		return list
@@ -337,8 +362,8 @@ func (o *object) volumeProblems() (list []offer.Problem) {
 		if rival := o.newestRival(t); rival != nil && !t.Ended && !t.Stopping {
 			return append(list, rival.Conflict(launchercore.VolumeID(t.ID, 0), !t.Live))
 		}
-		if orphans := o.orphansOf(t); t.parked && t.Progress.Home == "" && len(orphans) > 0 {
-			return append(list, orphans[0].Problem(true))
+		if o.awaitsAdoption(t) {
+			return append(list, o.orphansOf(t)[0].Problem(true))
 		}
 	}
 
