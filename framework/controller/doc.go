@@ -58,6 +58,8 @@
 //
 // POST /v1/objects/NAME/adopt/ID gives one of the object's orphans to the waiting task of its key.
 //
+// POST /v1/objects/NAME/acknowledge clears the problem volume-lost.
+//
 // POST /v1/objects/NAME/hold/ID, with a "token", keeps the task off those volumes for 30 s. Repeat
 // it to extend the hold, and add "release" to end it. The answer has "stopped" once the task has
 // left the volumes, and "filled" lists the numbers of the volumes that have their data.

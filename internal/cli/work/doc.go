@@ -5,7 +5,7 @@
 //
 // "meros volumes save" fails if the volume is restored or deleted meanwhile. From a pipe, "restore"
 // can check only the archive's first header before it stops the instance. "ack" fails for an app
-// that waits for an operator instead of restarting.
+// or an object that waits for an operator instead of restarting.
 //
 // If an app's ID has changed, "recover" takes the new ID. If the volume is on another slave than
 // the entry in the trash, the data are copied, and the entry stays.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -28,17 +27,7 @@ func newVolumes() *cobra.Command {
 	cmd := restCommand("volumes", "List, save, restore, move, adopt, delete and recover persistent volumes", []string{marathonName}, listVolumes)
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().Bool("trash", false, "list only the deleted data that slaves still keep, which --json otherwise leaves out")
-	ack := apiCommand("ack APP", "Acknowledge that an app has restarted on empty volumes", marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
-		app, err := findApp(cmd, api, args[0])
-		if err == nil {
-			_, err = app.marathon.ChangeVolumes(cmd.Context(), app.ID, marathonapi.VolumeRequest{Action: "acknowledge"})
-		}
-		if err == nil {
-			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s has no unacknowledged loss of volumes now", app.ID)
-		}
-		return err
-	})
-	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeAdopt(), newVolumeDelete(), newVolumeRecover(), newVolumePurge(), ack)
+	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeAdopt(), newVolumeDelete(), newVolumeRecover(), newVolumePurge(), newVolumeAck())
 	return cmd
 }
 

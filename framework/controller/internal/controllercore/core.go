@@ -97,6 +97,7 @@ type object struct {
 	orphans  []*inventory.Set                         // volumes with its name, but without a record
 	strays   ordered.Map[offer.TaskID, offer.SlaveID] // see noteStray
 	holds    map[offer.TaskID]hold
+	loss     *inventory.Loss // nil unless one is unacknowledged
 
 	queued   bool
 	busy     bool                     // a commit is in flight

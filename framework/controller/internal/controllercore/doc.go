@@ -53,6 +53,7 @@
 //   - volume_survey.go: when a task gets new volumes, adopts orphaned ones, or waits.
 //   - volume_rival.go: what follows when a key has later volumes than its record names.
 //   - volume_await.go: keeping a task off new volumes until they have their data.
+//   - volume_loss.go: remembering a restart on empty volumes until it is acknowledged.
 //   - volume_hold.go: keeping a task off its volumes during a save or a restore.
 //   - usage.go: the limits on objects, tasks and bytes, and each owner's share.
 //   - store.go: the stored format; loading; which objects are frozen.

@@ -310,6 +310,7 @@ func (c *Core) dismantle(o *object) {
 		c.save(o, key, nil)
 	}
 	o.damaged = nil
+	c.dropLoss(o)
 	if o.unsaved.Len() > 0 {
 		o.due = true
 		return

@@ -34,6 +34,8 @@ const (
 
 	SetValue  Verb = "value"
 	SendEvent Verb = "event"
+	// Acknowledge ends the problem of an object that has restarted on empty volumes.
+	Acknowledge Verb = "acknowledge"
 	// List returns a page of the Selection.
 	List Verb = "list"
 	// ApplyAwaitingData is Apply, except that an object which it creates starts no task on empty volumes.
@@ -42,7 +44,7 @@ const (
 
 // Writes reports whether a verb is one that changes an object.
 func (v Verb) Writes() bool {
-	return slices.Contains([]Verb{Apply, ApplyAwaitingData, Delete, SetValue, SendEvent, Adopt, Hold}, v)
+	return slices.Contains([]Verb{Apply, ApplyAwaitingData, Delete, SetValue, SendEvent, Adopt, Hold, Acknowledge}, v)
 }
 
 // A Caller is a principal. The zero value is the program itself, which is not checked.
@@ -185,6 +187,8 @@ func (c *Core) serveWrite(o *object, ask Asked) {
 		c.effect(Answer{ask.Token, c.serveHold(o, &ask.Request), true})
 	case verb == Adopt:
 		c.serveAdoption(o, ask)
+	case verb == Acknowledge:
+		c.serveAcknowledgement(o, ask)
 	default:
 		c.change(o, ask)
 	}

@@ -22,6 +22,7 @@ const (
 	epochKey       = "epoch"     // a recent leader epoch
 	eventPrefix    = "event/"    // NAME: an inbox
 	expiryKey      = "expiry"    // a runclock.Clock
+	lossPrefix     = "loss/"     // NAME: a lossRecord
 	objectPrefix   = "object/"   // NAME: a Record
 	restoredKey    = "restored"  // when the kind last resumed from a backup
 	taskPrefix     = "task/"     // NAME/KEY: a taskRecord; NAME/~meta: a storedMetadata
@@ -226,6 +227,9 @@ func (c *Core) load(ev Loaded) {
 	for _, e := range l.inputs {
 		c.loadInputs(e)
 	}
+	for _, e := range l.losses {
+		c.loadLoss(e)
+	}
 	c.surveyNow()                     // there may be volumes of objects that the store lacks
 	c.out = append(c.out, l.wipes...) // the launcher refuses a task whose volumes it is destroying
 	switch {
@@ -274,6 +278,7 @@ type loader struct {
 	decoded map[string]*Template // by their text
 	wipes   []Effect
 	inputs  []keyvalue.Entry
+	losses  []keyvalue.Entry
 }
 
 // loadEntry reads one entry. They come in the order of their keys.
@@ -300,6 +305,8 @@ func (c *Core) loadEntry(l *loader, e keyvalue.Entry) {
 		if err := json.Unmarshal(e.Value, &o.Record); err != nil {
 			o.Record = Record{}
 		}
+	case lossPrefix:
+		l.losses = append(l.losses, e)
 	case valuePrefix, eventPrefix:
 		l.inputs = append(l.inputs, e)
 	case taskPrefix:

@@ -140,6 +140,9 @@ func (c *Core) applyOutcome(ref memberRef, out *core.Outcome) {
 		}
 	}
 	c.bySlave.update(o, t)
+	if home := t.Progress.Home; home != "" && home != out.Progress.Home { // its volumes' slave is gone
+		c.noteLoss(o, t)
+	}
 	failures := t.Progress.Failures
 	t.Progress = *out.Progress
 	switch {

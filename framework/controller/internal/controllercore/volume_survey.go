@@ -215,6 +215,8 @@ func (c *Core) replaceMissingVolumes(o *object, t *task, slaveGone bool) {
 	}
 	if waits {
 		t.Empty = t.template.volumeNumbers()
+	} else if slaveGone {
+		c.noteLoss(o, t)
 	}
 
 	c.giveUpVolumes(t)
@@ -347,6 +349,9 @@ func (o *object) awaitsAdoption(t *task) bool {
 
 // volumeProblems lack their subject.
 func (c *Core) volumeProblems(o *object) (list []offer.Problem) {
+	if o.loss != nil {
+		list = append(list, o.loss.Problem("object:"+c.cfg.Kind+"/"+o.name))
+	}
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, func(t *task) bool { return t.notResized != "" }); i >= 0 {
 		list = append(list, inventory.NotResized(tasks[i].notResized))

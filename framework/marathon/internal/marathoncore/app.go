@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/launcher/core"
 	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -39,7 +40,7 @@ type app struct {
 	failure      *marathontypes.Failure // the last one
 	toAvoid      []sickHosts            // one for each pending replacement of an unhealthy instance
 	idleVolumes  []*idleVolume          // oldest first
-	loss         *volumeLoss            // nil unless one is unacknowledged
+	loss         *inventory.Loss        // nil unless one is unacknowledged
 	survey       *appSurvey             // nil without persistent volumes
 	strays       []stray
 	indexed      *spec.App       // the definition that is counted in the totals

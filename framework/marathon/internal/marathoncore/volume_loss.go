@@ -4,21 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
-
-// A volumeLoss records that an app has restarted on empty volumes, until someone acknowledges it.
-type volumeLoss struct {
-	Volume    string    `json:"volume"` // the last that was lost, as idleVolume.ID
-	Host      string    `json:"host"`
-	Instances int       `json:"instances"` // that have lost their volumes
-	Since     time.Time `json:"since"`
-}
 
 // loseVolumes handles the volumes of an instance whose slave an operator has marked gone, and
 // returns the changes to store.
@@ -37,11 +28,7 @@ func (c *Core) loseVolumes(i *instance, h *idleVolume, host string) []Change {
 		a.idleVolumes = append(a.idleVolumes, h)
 		return []Change{entry(volumePrefix+h.ID, h)}
 	}
-	if a.loss == nil {
-		a.loss = &volumeLoss{Since: c.now}
-	}
-	a.loss.Volume, a.loss.Host = h.ID, host
-	a.loss.Instances++
+	a.loss = a.loss.Plus(h.ID, host, c.now)
 	return []Change{entry(lossPrefix+a.id, a.loss), {Key: volumePrefix + h.ID}}
 }
 
@@ -55,7 +42,7 @@ func (c *Core) loadLoss(e Entry) error {
 		c.mustCommit([]Change{{Key: e.Key}}, false)
 		return nil
 	}
-	a.loss = &volumeLoss{}
+	a.loss = &inventory.Loss{}
 	return json.Unmarshal(e.Value, a.loss)
 }
 
@@ -101,14 +88,10 @@ func missingVolumeAdvice(volume string) string {
 
 func (c *Core) volumeProblems(a *app) []offer.Problem {
 	out := c.surveyProblems(a)
-	if l := a.loss; l != nil {
-		what := "an instance"
-		if l.Instances > 1 {
-			what = fmt.Sprint(l.Instances, " instances")
-		}
-		out = append(out, offer.Problem{Code: "volume-lost", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id, Since: l.Since,
-			Message: fmt.Sprintf("has restarted %s on empty volumes: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
-			Advice:  "Bring the data back with meros volumes restore VOLUME FILE, or accept the loss. Then run meros volumes ack " + a.id})
+	if a.loss != nil {
+		p := a.loss.Problem(a.id)
+		p.Kind, p.Subject = "service", a.id
+		out = append(out, p)
 	}
 	if h := c.neededVolume(a, (*idleVolume).isPlaceholder); h != nil {
 		out = append(out, placeholderProblem(h))
