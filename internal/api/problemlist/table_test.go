@@ -107,3 +107,11 @@ func TestTable_MatchesTheSource(t *testing.T) {
 	slices.Sort(codes)
 	require.Equal(t, slices.Sorted(maps.Keys(reported)), codes)
 }
+
+// Every supported slave can resize a volume, so an upgrade would not help.
+func TestTable_NamesTheCausesOfAnOldSize(t *testing.T) {
+	rows := readRows(t)
+	n := slices.IndexFunc(rows, func(r row) bool { return r.code == "volume-not-resized" })
+	require.NotContains(t, rows[n].when, "release")
+	require.Contains(t, rows[n].when, "measure")
+}

@@ -162,7 +162,7 @@ const silence = "DROPPED IN SILENCE"
 
 // excuses has the problems that must explain a wait. No other kind of work may wait for good.
 var excuses = map[string]*regexp.Regexp{
-	"volume": regexp.MustCompile(`/volume has 0 of 1 .*meros (gone|reactivate) s-1|volume-awaits-operator, critical.*\n.*meros volumes restore`),
+	"volume": regexp.MustCompile(`/volume has 0 of 1 .*meros (gone|reactivate) s-1|volume-missing, critical.*\n.*meros volumes restore`),
 	"run":    regexp.MustCompile(`tasks-unreachable, warning.*\n.*meros gone s-1`),
 }
 

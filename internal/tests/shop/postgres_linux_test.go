@@ -153,7 +153,7 @@ func TestPostgres(t *testing.T) {
 	require.Regexp(t, "gives up volume .* of /a/db", said)
 	p.await("the database waits for an operator", func() bool {
 		out, _ := p.Meros(t.Context(), "", "status", "--json")
-		return strings.Contains(out, "volume-awaits-operator")
+		return strings.Contains(out, "volume-missing")
 	})
 	p.a.must("", "volumes", "restore", "/a/db", "backup.tar")
 	p.check("a restore")

@@ -69,7 +69,7 @@ func (c *Core) lostVolume(a *app) string {
 
 func awaitsOperatorProblem(h *idleVolume) offer.Problem {
 	id := h.volumeID(h.Empty[0])
-	p := offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: h.App,
+	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical, Kind: "service", Subject: h.App,
 		Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", id),
 		Advice:  fmt.Sprintf("Bring the data back with meros volumes restore %s FILE, or start empty with meros volumes delete %[1]s", id)}
 	if !h.Gone { // another of its volumes is back, and the record does not say how they were lost

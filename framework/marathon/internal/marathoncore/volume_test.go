@@ -24,7 +24,7 @@ func TestLoad_VolumesFixture(t *testing.T) {
 	for _, v := range w.c.Volumes() {
 		volumes = append(volumes, v.App+" "+v.State)
 	}
-	require.Subset(t, problems, []string{"volume-lost /cache", "volume-awaits-operator /db"})
+	require.Subset(t, problems, []string{"volume-lost /cache", "volume-missing /db"})
 	require.Equal(t, []string{"/db idle", "/files in-use", "/files idle", "/files deleting"}, volumes)
 	require.True(t, w.c.appOf("/files").idleVolumes[0].Spare)
 }

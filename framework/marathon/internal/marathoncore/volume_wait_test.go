@@ -134,9 +134,9 @@ func TestProblems_OnlyAWindowExcusesADrainedDatabase(t *testing.T) {
 func TestOnLoss_TheLatestVersionDecides(t *testing.T) {
 	const body = `{"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10%s}}]}}`
 	for name, tc := range map[string]struct{ first, latest, problem string }{
-		"Omitted":   {"", "", "volume-awaits-operator"},
-		"ToOmitted": {"restart", "", "volume-awaits-operator"},
-		"ToWait":    {"restart", `,"onLoss":"wait"`, "volume-awaits-operator"},
+		"Omitted":   {"", "", "volume-missing"},
+		"ToOmitted": {"restart", "", "volume-missing"},
+		"ToWait":    {"restart", `,"onLoss":"wait"`, "volume-missing"},
 		"ToRestart": {"wait", `,"onLoss":"restart"`, "volume-lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
