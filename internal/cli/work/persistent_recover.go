@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/volumes"
+	"github.com/meros-project/meros/offer"
 )
 
 // maxEntriesOffered is how many entries a recovery without an ENTRY suggests.
@@ -79,6 +81,10 @@ func (inv *volumeList) chooseEntry(v *volumeapi.Volume, names []string) (*volume
 	entries := slices.DeleteFunc(slices.Clone(all), func(e *volumeapi.Entry) bool {
 		return e.Role != v.Role || e.Volume != v.ID && !e.SharesOwner(v.ID, v.Role, v.Path)
 	})
+	ofKey := entriesOfKey(entries, v)
+	if len(ofKey) > 0 {
+		entries = ofKey
+	}
 	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *volumeapi.Entry) bool { return e.Reason != volumeapi.Deleted })
 	own := slices.IndexFunc(deleted, func(e *volumeapi.Entry) bool { return e.Volume == v.ID })
 
@@ -88,11 +94,12 @@ func (inv *volumeList) chooseEntry(v *volumeapi.Volume, names []string) (*volume
 	hasReplica := slices.ContainsFunc(inv.Volumes, func(w *volumeapi.Volume) bool {
 		return w != v && w.OwnerName() == v.OwnerName() && w.Path == v.Path && w.State != volumeapi.Deleting
 	})
+	mayBeAnothers := hasReplica && len(ofKey) != 1
 	var candidate *volumeapi.Entry
 	switch {
 	case v.State == volumeapi.Lost && own >= 0:
 		candidate = deleted[own]
-	case revived && !hasReplica && len(deleted) == 1:
+	case revived && !mayBeAnothers && len(deleted) == 1:
 		candidate = deleted[0]
 	}
 	if candidate != nil && inv.WhyOutdated(candidate) == "" {
@@ -111,6 +118,18 @@ func (inv *volumeList) chooseEntry(v *volumeapi.Volume, names []string) (*volume
 			"if its time is that of the last deletion", v)
 	}
 	return nil, cmdutil.Usagef("recover: nothing was changed: name the ENTRY for %v", v)
+}
+
+// entriesOfKey returns those of an object's entries that were made for the key which awaits v's data.
+func entriesOfKey(entries []*volumeapi.Entry, v *volumeapi.Volume) []*volumeapi.Entry {
+	if !v.AwaitedByObject() {
+		return nil
+	}
+	_, _, awaiting, _ := kindapi.ParseTaskID(offer.TaskID(v.ID))
+	return slices.DeleteFunc(slices.Clone(entries), func(e *volumeapi.Entry) bool {
+		_, _, key, _ := kindapi.ParseTaskID(offer.TaskID(e.Volume))
+		return key != awaiting
+	})
 }
 
 func (inv *volumeList) hasVolumes(owner string) bool {

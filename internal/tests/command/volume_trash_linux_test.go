@@ -202,11 +202,16 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 // serveStores runs a controller whose objects are databases.
 func serveStores(t *testing.T, cfg meros.Config) {
 	type spec struct {
-		Slave offer.SlaveID `json:"slave"`
+		Slave         offer.SlaveID `json:"slave"`
+		More          []string      `json:"more,omitempty"` // keys besides "main"
+		RestartOnLoss bool          `json:"restartOnLoss,omitempty"`
 	}
 	stores, err := controller.New(controller.Kind[spec, int]{Name: "store", Reconcile: func(o *controller.Object[spec, int], p *controller.Pass) error {
-		p.Start("main", "", launcher.Task{Slave: o.Spec.Slave, Volumes: []launcher.Volume{{Path: "data", Size: resource.Units(8)}},
-			Task: offer.Task{Endless: true, Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Shell: true, Value: servesRows}}})
+		volume := launcher.Volume{Path: "data", Size: resource.Units(8), RestartOnLoss: o.Spec.RestartOnLoss}
+		for _, key := range append([]string{"main"}, o.Spec.More...) {
+			p.Start(key, "", launcher.Task{Slave: o.Spec.Slave, Volumes: []launcher.Volume{volume},
+				Task: offer.Task{Endless: true, Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Shell: true, Value: servesRows}}})
+		}
 		return nil
 	}}, controller.Config{})
 	require.NoError(t, err)
