@@ -23,7 +23,8 @@ type wish struct {
 type backup struct {
 	snapshot []byte
 	wish     wish
-	onHold   bool // it restores the hold too
+	onHold   bool  // it restores the hold too
+	drained  []int // and the drains of these slaves
 }
 
 type user struct {
@@ -36,6 +37,7 @@ type user struct {
 	backups   []backup
 	revisions int
 	healsAt   time.Time // when the last drain, outage or abandoned hold ends
+	drainEnds [slaves]time.Time
 	// Since the user last saw everything run:
 	restored, slavesAway bool
 	// undecided are the volumes with a dataset's last write that a restore has left unused. They have
@@ -212,7 +214,13 @@ func (u *user) volume(id string) *sim.Volume {
 }
 
 func (u *user) save(int) {
-	u.backups = append(u.backups, backup{u.world.SaveSnapshot(), u.wish, u.world.OnHold()})
+	saved := backup{snapshot: u.world.SaveSnapshot(), wish: u.wish, onHold: u.world.OnHold()}
+	for n, end := range u.drainEnds {
+		if u.world.Now().Before(end) {
+			saved.drained = append(saved.drained, n)
+		}
+	}
+	u.backups = append(u.backups, saved)
 }
 
 // scaleAndSave saves in the middle of the deployment, when a slave first makes a volume or runs a
@@ -250,8 +258,12 @@ func (u *user) restoreOnHold(n int) {
 	})
 }
 
+// resumeLater allows for the framework's wait for slaves. Until its end, a task that the backup lacks
+// may run in the place of one that is down, and the database would only look settled.
 func (u *user) resumeLater(n int) {
-	u.world.After(u.lasting(time.Duration(1+n)*25*time.Second), u.world.Resume)
+	hold := time.Duration(1+n) * 25 * time.Second
+	u.world.After(hold, u.world.Resume)
+	u.lasting(hold + 30*time.Second)
 }
 
 func (u *user) restoreWith(n int, restore func(snapshot []byte)) {
@@ -262,6 +274,9 @@ func (u *user) restoreWith(n int, restore func(snapshot []byte)) {
 	restore(saved.snapshot)
 	if saved.onHold {
 		u.resumeLater(n)
+	}
+	for _, slave := range saved.drained { // so that the drain ends again
+		u.drain(slave)
 	}
 	if n%2 == 0 {
 		u.subject.Kill(time.Second)
@@ -280,7 +295,10 @@ func (u *user) lasting(d time.Duration) time.Duration {
 	return d
 }
 
-func (u *user) drain(n int) { u.cluster.DrainSlave(n, u.lasting(time.Minute)) }
+func (u *user) drain(n int) {
+	u.drainEnds[n%slaves] = u.world.Now().Add(time.Minute)
+	u.cluster.DrainSlave(n, u.lasting(time.Minute))
+}
 
 func (u *user) powerOff(n int) {
 	u.slavesAway = true
