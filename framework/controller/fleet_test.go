@@ -285,7 +285,7 @@ func TestFleet_ReturnEndsAnAbsence(t *testing.T) {
 
 // The fixture was stored after 13 days of pruned, and must never change.
 func TestFleet_OpensAbsenceFixture(t *testing.T) {
-	stored, err := os.ReadFile("internal/core/testdata/absences.json")
+	stored, err := os.ReadFile("internal/controllercore/testdata/absences.json")
 	require.NoError(t, err)
 	f := pruned(t)
 	f.stored["absences"] = stored
