@@ -53,7 +53,7 @@ func TestVolumeLoss_IsAProblemUntilAcknowledged(t *testing.T) {
 
 			s.restart()
 			require.Contains(t, s.requireWait("volume-lost"), "meros volumes ack object:script/a")
-			require.Contains(t, s.criticalProblems()[0].Message, "has restarted an instance on empty volumes")
+			require.Contains(t, s.criticalProblems()[0].Message, "has given up the volumes of an instance, which may run on empty ones")
 
 			require.Nil(t, s.acknowledge())
 			s.Run(10 * time.Second)

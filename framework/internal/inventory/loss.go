@@ -7,8 +7,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Loss records that an app or an object has restarted on empty volumes, until someone acknowledges
-// it. Its JSON is stored.
+// A Loss records that an app or an object has given up the volumes on a gone slave, until someone
+// acknowledges it. Its JSON is stored.
 type Loss struct {
 	Volume    string    `json:"volume"` // the task of the last volumes that were lost
 	Host      string    `json:"host"`
@@ -33,6 +33,6 @@ func (l *Loss) Problem(owner string) offer.Problem {
 		what = fmt.Sprint(l.Instances, " instances")
 	}
 	return offer.Problem{Code: "volume-lost", Severity: offer.SeverityCritical, Since: l.Since,
-		Message: fmt.Sprintf("has restarted %s on empty volumes: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
+		Message: fmt.Sprintf("has given up the volumes of %s, which may run on empty ones: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
 		Advice:  "Bring the data back with meros volumes restore VOLUME FILE, or accept the loss. Then run meros volumes ack " + owner}
 }

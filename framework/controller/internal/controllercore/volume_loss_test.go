@@ -13,7 +13,7 @@ func TestLoad_OpensFixtureWithALoss(t *testing.T) {
 	w.run(reviewEvery)
 	lists := effectsOf[SetProblems](w)
 	require.Len(t, lists, 1)
-	require.Equal(t, "has restarted 2 instances on empty volumes: the data of script~db~0~in69ofl7b0 were on host-1, which is gone", lists[0][0].Message)
+	require.Equal(t, "has given up the volumes of 2 instances, which may run on empty ones: the data of script~db~0~in69ofl7b0 were on host-1, which is gone", lists[0][0].Message)
 
 	o, _ := w.objects.Get("db")
 	require.Equal(t, string(w.entries[0].Value), string(entry("", &lossRecord{o.meta.UID, *o.loss}).Value))
