@@ -89,9 +89,9 @@ func TestSlavesThatAreRefused(t *testing.T) {
 		"an id that is none":     {with(func(s *offer.Slave) { s.ID = "../../s-1" }), offer.ReasonUnknownID},
 		"a number that is large": {with(func(s *offer.Slave) { s.ID = "s-99999999999999999999" }), offer.ReasonUnknownID},
 		"a number with zeros":    {with(func(s *offer.Slave) { s.ID = "s-01" }), offer.ReasonUnknownID},
-		"another slave's id":     {with(func(s *offer.Slave) { s.ID = "s-1" }), offer.ReasonForbidden},
+		"another slave's id":     {with(func(s *offer.Slave) { s.ID = "s-1" }), offer.ReasonPrincipalChanged},
 		"another slave's id and host": {with(func(s *offer.Slave) { s.ID, s.Hostname, s.Address = "s-1", "healthy", "healthy:5051" }),
-			offer.ReasonForbidden},
+			offer.ReasonPrincipalChanged},
 	} {
 		attack(t, name, func(t *testing.T, a *arena) {
 			p := a.dial()

@@ -197,7 +197,7 @@ func (r nodeRefusal) problem(node nodeClaim, holder *registry.SlaveRecord) offer
 	p := offer.Problem{Code: "node-refused", Severity: offer.SeverityWarning, Kind: node.kind, Subject: cmp.Or(node.name, node.id, "unnamed"),
 		Since: r.first, Message: fmt.Sprintf("is refused by the leader: %.500s", r.text),
 		Advice: "Correct what the message names. Its own log has the same error."}
-	idTaken := node.id != "" && holder != nil && strings.HasSuffix(r.text, mastercore.OtherOwner)
+	idTaken := node.id != "" && holder != nil && r.reason == offer.ReasonPrincipalChanged
 	switch {
 	case r.reason == offer.ReasonWrongCluster:
 		p.Code = "node-of-other-cluster"

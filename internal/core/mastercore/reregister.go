@@ -112,9 +112,6 @@ func validateReregistration(d *reregistration) *offer.Refusal {
 	return nil
 }
 
-// OtherOwner ends the refusal of a slave whose ID belongs to another.
-const OtherOwner = "was admitted with other credentials"
-
 // reregister handles a complete re-registration. It refuses the slave, defers it while a write is
 // in flight, updates the registry first, or registers it at once.
 func (c *Core) reregister(d *reregistration) {
@@ -127,7 +124,7 @@ func (c *Core) reregister(d *reregistration) {
 		return
 	}
 	if s.owner != (registry.Key{}) && s.owner != d.owner {
-		c.refuseSlave(d.conn, offer.ReasonForbidden, "slave "+string(d.info.ID)+": "+OtherOwner, false)
+		c.refuseSlave(d.conn, offer.ReasonPrincipalChanged, "slave "+string(d.info.ID)+": was admitted with other credentials", false)
 		return
 	}
 	if s.busy || s.extra != nil && s.extra.call != nil {

@@ -46,7 +46,6 @@ var toleratedMatches = map[string][]string{
 	"internal/api/problemlist/problemlist.go": {"`meros apply FILE`"},
 	"internal/cli/server/members.go":          {", does not answer"},
 	"internal/proto/transport/addresses.go":   {"transport: dial "},
-	"master/refused_nodes.go":                 {"was admitted with other credentials"},
 	"internal/cli/server/dev_isolation.go": {"tasks are isolated by", "the URI fetcher runs with reduced confinement",
 		"tasks on this slave cannot reach services by name",
 		"hiding the user's files from tasks; --show-path or Namespace.Shown shows a path"},
