@@ -128,7 +128,9 @@ func TestFullStoreRefusesOnlyNewJobs(t *testing.T) {
 		require.GreaterOrEqual(t, int(j.SuccessCount), runs, j.Name)
 		require.Zero(t, j.MissedCount, j.Name)
 	}
-	require.ErrorContains(t, c.try(job(jobs, "")), "full")
+	refusal := c.try(job(jobs, ""))
+	require.ErrorContains(t, refusal, "full")
+	require.Equal(t, offer.ReasonLimitReached, refusal.(*chronos.Error).Reason)
 	storetest.Fill(t, c.state, func(done func() bool) { c.cluster.Until(time.Minute, done) })
 	c.add(job(0, `,"disabled":true`))
 }

@@ -70,7 +70,9 @@ func (d *decoder) warnAboutCounters(j *Job) {
 	}
 }
 
-func malformed(field, message string) *Error { return &Error{http.StatusBadRequest, field, message} }
+func malformed(field, message string) *Error {
+	return &Error{Status: http.StatusBadRequest, Field: field, Message: message}
+}
 
 func (d *decoder) ignore(field, reason string) *Error {
 	if d.strict {

@@ -64,7 +64,7 @@ func (c *Chronos) allowResume(r *http.Request, name string) (spec []byte, err er
 	v, known := c.core.Job(name)
 	c.mu.Unlock()
 	if !known {
-		return nil, &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)}
+		return nil, &Error{Status: http.StatusNotFound, Field: "name", Message: fmt.Sprintf("%.80q: there is no such job", name)}
 	}
 
 	stored, err := decodeSpec(v.Job.Spec)

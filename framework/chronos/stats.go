@@ -59,7 +59,7 @@ func (c *Chronos) serveStat(w http.ResponseWriter, r *http.Request) error {
 	v, known := c.core.Job(name)
 	c.mu.Unlock()
 	if !known {
-		return &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)}
+		return &Error{Status: http.StatusNotFound, Field: "name", Message: fmt.Sprintf("%.80q: there is no such job", name)}
 	}
 	rows, err := c.history(r, name)
 	if err != nil {
@@ -124,7 +124,7 @@ func (c *Chronos) serveStats(w http.ResponseWriter, r *http.Request) error {
 		"95thPercentile": func(h Histogram) float64 { return h.P95 }, "75thPercentile": func(h Histogram) float64 { return h.P75 },
 		"median": func(h Histogram) float64 { return h.Median }, "mean": func(h Histogram) float64 { return h.Mean }}[kind]
 	if figure == nil {
-		return &Error{http.StatusNotFound, "stats", fmt.Sprintf("%.40q: must be 99thPercentile, 98thPercentile, 95thPercentile, 75thPercentile, median or mean", kind)}
+		return &Error{Status: http.StatusNotFound, Field: "stats", Message: fmt.Sprintf("%.40q: must be 99thPercentile, 98thPercentile, 95thPercentile, 75thPercentile, median or mean", kind)}
 	}
 	type line struct {
 		Job  string  `json:"jobNameLabel"`

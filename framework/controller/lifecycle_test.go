@@ -140,7 +140,9 @@ func TestVolumes_HoldStopsTheTask(t *testing.T) {
 			s.Run(20 * time.Second)
 			require.True(t, hold(kindapi.Hold{Token: "mine"}).Stopped)
 		}
-		require.ErrorContains(t, hold(kindapi.Hold{Token: "other", Release: true}).Err, "another command")
+		refusal := hold(kindapi.Hold{Token: "other", Release: true}).Err
+		require.ErrorContains(t, refusal, "another command")
+		require.Equal(t, offer.ReasonConditionFailed, refusal.Reason)
 		require.Len(t, s.f.Processes(), i+1)
 
 		end()

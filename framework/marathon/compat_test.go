@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store/storetest"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 )
 
 func input(t *testing.T, name string) []byte {
@@ -203,6 +204,7 @@ func TestFullStoreRefusesOnlyNewDefinitions(t *testing.T) {
 	s.c.Until(time.Minute, func() bool { return s.serves("/db", 1) })
 	_, err := s.ask(marathon.Request{Do: marathon.Create, Body: []byte(`{"id":"/new","cmd":"serve"}`)})
 	require.ErrorContains(t, err, "could not be stored", "the room that was released is not for new apps")
+	require.Equal(t, offer.ReasonLimitReached, err.(*marathon.Error).Reason)
 	fill()
 	s.create(marathon.Request{Do: marathon.Restart, ID: "/db"})
 	s.c.Until(time.Minute, func() bool { return s.serves("/db", 1) && len(s.f.Processes()) == 3 })

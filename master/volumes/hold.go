@@ -3,6 +3,7 @@ package volumes
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -15,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -81,8 +83,12 @@ func (h *hold) begin(ctx context.Context, q marathonapi.VolumeRequest) error {
 	}
 
 	h.release(ctx) // only the answer may have been lost
-	if statusOf(err) == http.StatusConflict && phrase.VolumesHeld.In(strings.ToLower(err.Error())) {
-		return volumeapi.Mark(err, ErrHeld) // released frameworks have no code for this
+	refusal, refused := errors.AsType[*client.Error](err)
+	if !refused || refusal.Status != http.StatusConflict {
+		return err
+	}
+	if refusal.Reason == offer.ReasonConditionFailed || phrase.VolumesHeld.In(strings.ToLower(refusal.Message)) {
+		return volumeapi.Mark(err, ErrHeld)
 	}
 	return err
 }

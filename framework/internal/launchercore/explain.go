@@ -219,6 +219,7 @@ func (c *Core) waitingOf(m *member) core.Waiting {
 		w.Demand = d.statusOf(u)
 		// What single offers lacked only obscures a resource that no slave has, or a limit that cut them down.
 		saysAll := w.Demand.Reason == offer.ReasonResourcesUnknown || w.Demand.Reason == offer.ReasonInsufficient
+		saysAll = saysAll || phrase.UnknownResource.In(w.Demand.Message) || phrase.OverQuotaLimit.In(w.Demand.Message)
 		compared := u.waitReason != "" || m.class.diagnosis.blocker != noOffers
 		sawOffers := d.plain || d.is(offer.DemandInfeasible)
 		switch {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // A Problem is what is wrong with one field.
@@ -19,7 +21,10 @@ type Error struct {
 	Details     []Problem `json:"details,omitempty"`
 	Deployments []Ref     `json:"deployments,omitempty"` // those that are in the way
 
-	// OutcomeUnknown is set by Marathon.Call and Do if the request may have been carried out after all.
+	// Reason is ReasonLimitReached for a full store, and ReasonConditionFailed for volumes that another
+	// command holds. Otherwise it is zero.
+	Reason offer.Reason `json:"reason,omitzero"`
+	// OutcomeUnknown says that the request may have been carried out after all.
 	OutcomeUnknown bool `json:"-"`
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -88,9 +89,9 @@ func outcomeOfError(err error) outcome {
 	return interrupted
 }
 
-// classifyRefusal reads messages where every released framework has one status for several cases.
+// classifyRefusal reads more than the status, because frameworks answer 503 in several cases.
 func (a *answer) classifyRefusal() {
-	var said struct{ Message, Error string }
+	var said struct{ Message, Error, Reason string }
 	_ = json.Unmarshal(a.body, &said) // nodes answer in plain text, and masters with Error
 	text := cmp.Or(said.Message, said.Error, fmt.Sprintf("%.1000s", bytes.TrimSpace(a.body)), http.StatusText(a.status))
 	a.err = errors.New(text)
@@ -99,6 +100,7 @@ func (a *answer) classifyRefusal() {
 		a.body = messageBody(text)
 	}
 
+	storeFull := said.Reason == offer.ReasonLimitReached.String() || phrase.StoreFull.In(text)
 	switch {
 	case a.header.Get(hosted.FailedHeader) != "":
 		a.outcome = failed
@@ -106,7 +108,7 @@ func (a *answer) classifyRefusal() {
 		a.outcome = absent
 	case doubt.InAnswer(a.status, a.header, text):
 		a.outcome = interrupted
-	case a.status != http.StatusServiceUnavailable, phrase.StoreFull.In(text):
+	case a.status != http.StatusServiceUnavailable, storeFull:
 		a.outcome = answered
 	default:
 		a.outcome = unavailable

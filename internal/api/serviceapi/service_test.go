@@ -62,6 +62,9 @@ func TestDo_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		"died":       {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, unknown, success},
 		"cut body":   {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }, unknown, success},
 		"full store": {refuse(503, "store: the store is full"), "503", "503"},
+		"full by its code": {func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"message":"in other words","reason":"REASON_LIMIT_REACHED"}`, 503)
+		}, "503", "503"},
 	} {
 		for once, want := range map[bool]string{true: c.once, false: c.repeatable} {
 			var requests atomic.Int32

@@ -14,14 +14,17 @@ const (
 
 // Release 14 reads these in refusals.
 const (
-	WrongPrincipal fixed = "the connection is authenticated as"
-	StoreFull      fixed = "the store is full"
-	NotRunningYet  fixed = "it is not running yet"
-	VolumesHeld    fixed = "another command" // Marathon's begins with a capital
-	SplitRequest   fixed = ": split it into smaller requests."
-	TopLevel       fixed = "the top level "
-	ObjectDeleted  fixed = "that object was deleted"
+	StoreFull     fixed = "the store is full"
+	NotRunningYet fixed = "it is not running yet"
+	VolumesHeld   fixed = "another command" // that Marathon's begins with a capital
+	SplitRequest  fixed = ": split it into smaller requests."
+	TopLevel      fixed = "the top level "
+	ObjectDeleted fixed = "that object was deleted"
 )
+
+// WrongPrincipal selects the advice for a refused framework. It must outlive release 14: programs
+// expect ReasonForbidden for this refusal, as for a denial by the access policy.
+const WrongPrincipal fixed = "the connection is authenticated as"
 
 // Release 14 reads these in a warning about a field of an app or a job.
 const (
@@ -43,6 +46,9 @@ const (
 	BehindTasks       fixed = "it is behind tasks"
 	UnmetConstraint   fixed = "which does not meet the constraint"
 	ForeignRole       fixed = "is not among the framework's"
+	UnknownResource   fixed = "no slave has the resource"
+	OverQuotaLimit    fixed = "more than the quota limit"
+	QuotaSetAside     fixed = "set aside for it"
 	MaxDuration       fixed = ": MaxDuration "
 )
 

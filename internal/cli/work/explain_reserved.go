@@ -30,7 +30,7 @@ func (r *resolver) nameReservingRuns(s *subject, why string) string {
 	for _, d := range queue.Demands {
 		job, due, isRun := parseRunDemand(d.ID)
 		isOwn := s.kind == kindJob && s.id == job
-		reserves := d.State == "planned" || d.HoldsQuota
+		reserves := d.State == "planned" || d.HoldsQuota || phrase.QuotaSetAside.In(d.Message)
 		if isRun && reserves && !isOwn && len(runs) < maxNamedRuns {
 			runs = append(runs, fmt.Sprintf("job %s's run of %s", job, due.Local().Format(time.DateTime)))
 		}

@@ -241,7 +241,11 @@ func (c *Core) committed(ev Committed) {
 		}
 		if ev.Result == Refused && len(changes) == 1 {
 			q.unbatched = max(q.unbatched-1, 0)
-			c.refuse(changes[0].id, &Refusal{Code: Unavailable, Message: "the store refused the change: " + ev.Why})
+			refusal := &Refusal{Code: Unavailable, Message: "the store refused the change: " + ev.Why}
+			if ev.Full {
+				refusal.Code = StoreFull
+			}
+			c.refuse(changes[0].id, refusal)
 			return
 		}
 		q.changes = append(changes, q.changes...)

@@ -89,6 +89,7 @@ type (
 	Committed struct {
 		Result Result
 		Why    string
+		Full   bool // the store had no room for this commit
 		// Tight says that the store has run out of room since it last took a definition.
 		Tight bool
 	}
@@ -243,6 +244,7 @@ const (
 	Unavailable                 // try again later
 	TooMany                     // a limit is reached
 	Doubtful                    // the outcome is unknown
+	StoreFull                   // a repeat helps only once something is deleted
 )
 
 // A Refusal says why a request was not done. Field names what is wrong, as the interface calls it.

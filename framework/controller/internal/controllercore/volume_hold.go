@@ -4,12 +4,10 @@ import (
 	"maps"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
 )
-
-// holdLease is how long a hold lasts unless its client renews it.
-const holdLease = 30 * time.Second
 
 // A hold keeps a task off its volumes while a client copies them. It is not stored: if a new leader
 // starts the task meanwhile, the slave refuses the copy.
@@ -33,7 +31,7 @@ func (c *Core) serveHold(o *object, q *Request) (reply Reply) {
 	case q.Hold.Token == "" || len(q.Hold.Token) > offer.MaxID:
 		reply.Err = c.refusal(offer.ReasonInvalidField, o.name, "token: has %d bytes (allowed: 1 to %d)", len(q.Hold.Token), offer.MaxID)
 	case held && current.token != q.Hold.Token:
-		reply.Err = c.refusal(offer.ReasonInUse, o.name, "another command holds its volumes; if it was killed, its hold ends within %v", holdLease)
+		reply.Err = inventory.Held(q.Volumes)
 	case q.Hold.Release:
 		delete(o.holds, id)
 		c.surveyNow()
@@ -47,7 +45,7 @@ func (c *Core) serveHold(o *object, q *Request) (reply Reply) {
 		if o.holds == nil {
 			o.holds = map[offer.TaskID]hold{}
 		}
-		o.holds[id] = hold{q.Hold.Token, c.now.Add(holdLease)}
+		o.holds[id] = hold{q.Hold.Token, c.now.Add(inventory.HoldLease)}
 		reply.Stopped = t.parked || t.Ended
 		if !reply.Stopped && !t.Stopping {
 			c.recall(t)

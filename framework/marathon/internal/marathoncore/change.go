@@ -278,7 +278,7 @@ func (c *Core) submitChange(h *change, changes []Change, parts bool) {
 				c.advanceDeployment(d)
 			}
 			c.undoPendingKills(h.draft)
-			c.refuse(h.ask, Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
+			c.refuse(h.ask, c.errNotStored(err))
 		} else {
 			c.applyChange(h)
 		}

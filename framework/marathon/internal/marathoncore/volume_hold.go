@@ -3,16 +3,13 @@ package marathoncore
 import (
 	"encoding/json"
 	"slices"
-	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
-
-// holdLease is how long a hold lasts unless its client renews it.
-const holdLease = 30 * time.Second
 
 // A hold lets a client copy an instance's volumes. It is not stored: when its lease or this
 // leadership ends, its target is destroyed and the instance runs on its old volumes again.
@@ -63,7 +60,7 @@ func (c *Core) beginHold(a *app, q *volumeRequest) *hold {
 // renewHold extends the lease and, if stop is set, ends the instance.
 func (c *Core) renewHold(k *hold, stop bool) {
 	c.stopTimer(k.lease)
-	k.lease = c.setTimer(c.now.Add(holdLease), func() { c.endHold(k) })
+	k.lease = c.setTimer(c.now.Add(inventory.HoldLease), func() { c.endHold(k) })
 	k.stop = k.stop || stop
 	if i := k.app.instanceOn(k.id); i != nil && k.stop && !i.terminating {
 		if i.class&available != 0 { // earlier failures do not explain this outage

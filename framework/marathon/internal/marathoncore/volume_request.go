@@ -159,7 +159,8 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 }
 
 func errHeld(id string) *spec.Error {
-	return Errorf(409, "Another command holds the volumes of %s. If it was killed, its hold ends within %v.", id, holdLease)
+	held := inventory.Held(id)
+	return &spec.Error{Status: 409, Reason: held.Reason, Message: "Nothing was changed, since " + held.Message + "."}
 }
 
 func (c *Core) admitHold(a *app, q *volumeRequest) (*hold, *spec.Error) {
@@ -215,7 +216,7 @@ func (c *Core) commitVolumes(h *change, changes []Change, apply func(ok bool)) *
 		if err == "" {
 			c.effect(Answer{Ask: h.ask.Ask, Result: h.result})
 		} else {
-			c.refuse(h.ask, Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
+			c.refuse(h.ask, c.errNotStored(err))
 		}
 		c.serveQueued()
 	})
