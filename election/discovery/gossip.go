@@ -51,7 +51,6 @@ type Gossip struct {
 	ended   chan struct{}
 
 	mu      sync.Mutex
-	list    *memberlist.Memberlist
 	address string
 
 	again  atomic.Int32  // how often the tags are still to be announced
@@ -102,7 +101,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 		return fmt.Errorf("discovery: listen on %s: %w", g.cfg.Bind, err)
 	}
 	g.mu.Lock()
-	g.list, g.address = list, list.LocalNode().Address()
+	g.address = list.LocalNode().Address()
 	g.mu.Unlock()
 	g.cfg.Logger.Info("gossiping", "name", g.cfg.Name, "address", g.address, "encrypted", len(g.cfg.Key) > 0)
 	close(g.ready)

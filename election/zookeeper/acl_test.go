@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -129,9 +130,9 @@ func TestACL(t *testing.T) {
 
 		a = startMember(t, 1, p.config("a", "CN=a", "CN=b"))
 		agree(t, "2", a, old)
-		require.NoError(t, old.elector.Transfer(t.Context(), deriveID("127.0.0.1:5051")))
+		require.NoError(t, old.elector.Transfer(t.Context(), datadir.DeriveID("127.0.0.1:5051")))
 		term := a.next()
-		awaitProblem(t, a, deriveID("127.0.0.1:5050"))
+		awaitProblem(t, a, datadir.DeriveID("127.0.0.1:5050"))
 		c := startMember(t, 3, p.config("c"))
 		require.NoError(t, propose(t, term, "3"))
 		agree(t, "3", a, old, c)

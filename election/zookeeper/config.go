@@ -2,9 +2,7 @@ package zookeeper
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
@@ -155,10 +153,4 @@ func checkAdvertise(address string) error {
 		return fmt.Errorf("zookeeper: Env.Advertise is %.140q, it must be host:port of at most %d bytes", address, maxName)
 	}
 	return nil
-}
-
-// deriveID is the id of a master that was given none.
-func deriveID(address string) string {
-	sum := sha256.Sum256([]byte(address))
-	return "m-" + hex.EncodeToString(sum[:6])
 }

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -125,10 +127,7 @@ func (d *dialer) cut(forGood bool) {
 	}
 	d.mu.Lock()
 	d.closed = d.closed || forGood
-	var open []*conn
-	for c := range d.conns {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(d.conns))
 	d.mu.Unlock()
 	for _, c := range open {
 		_ = c.Close()

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/zkaddress"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -148,7 +149,7 @@ func (e *Elector) Run(ctx context.Context, env election.Env) error {
 		e.log = slog.New(slog.DiscardHandler)
 	}
 	if e.cfg.NodeID == "" {
-		e.cfg.NodeID = deriveID(env.Advertise)
+		e.cfg.NodeID = datadir.DeriveID(env.Advertise)
 	}
 	if e.cfg.Dir != "" {
 		folder, err := election.OpenFolder(e.cfg.Dir, election.Identity{Elector: "zookeeper", Cluster: e.cfg.Cluster, Node: e.cfg.NodeID})

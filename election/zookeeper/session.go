@@ -53,7 +53,6 @@ type session struct {
 
 	mu      sync.Mutex
 	id      int64
-	expired bool
 	over    bool
 	closing sync.Once
 	events  <-chan zk.Event
@@ -102,17 +101,17 @@ func (s *session) event(ev zk.Event) {
 			s.id = id
 			close(s.up)
 		case s.id != id: // the library has made another one
-			s.finish(true)
+			s.finish()
 		}
 	case zk.StateExpired:
-		s.finish(true)
+		s.finish()
 	}
 }
 
 // finish is called with the lock.
-func (s *session) finish(expired bool) {
+func (s *session) finish() {
 	if !s.over {
-		s.over, s.expired = true, expired
+		s.over = true
 		close(s.ended)
 	}
 }
@@ -130,7 +129,7 @@ func (s *session) help(f func()) {
 func (s *session) close() {
 	s.closing.Do(func() {
 		s.mu.Lock()
-		s.finish(false)
+		s.finish()
 		s.mu.Unlock()
 		s.conn.Close()
 		s.dialer.cut(true)

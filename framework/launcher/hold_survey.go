@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/offer"
 )
@@ -113,7 +114,7 @@ func (h *holdSurvey) reportOutlook(o queue.Outlook) {
 	if o.Waiting > 0 {
 		// The count leaves out the members of large arrays that are not yet jobs.
 		text := fmt.Sprintf("has at least %s that may have run since the backup; meros tasks --since TIME lists the tasks that have ended",
-			recovery.Count(o.Waiting, "waiting job"))
+			describe.Count(o.Waiting, "waiting job"))
 		list = append(list, recovery.StartsOnResume("framework", string(h.session.ID()), text))
 	}
 	h.report(list)

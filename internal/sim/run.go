@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -277,9 +276,4 @@ func LongConfig(seed uint64, masters, slaves, frameworks, tasks int, hours float
 		cfg.Rounds, cfg.Trouble = 1, time.Duration(hours*float64(50*time.Minute))
 	}
 	return cfg
-}
-
-// Reproduce is the command that runs the seed again with its trace.
-func (r *Report) Reproduce() string {
-	return fmt.Sprintf("go run ./internal/sim/simulate -scenario FILE -trace 400, with what is printed above in FILE (seed %d)", r.Seed)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -186,10 +187,7 @@ func (f *flattener) own(name string, st fs.FileInfo) error {
 
 // modes gives folders their owners and permissions when nothing is written to them any more, the deepest first.
 func (f *flattener) modes() error {
-	names := make([]string, 0, len(f.dirs))
-	for name := range f.dirs {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(f.dirs))
 	slices.SortFunc(names, func(a, b string) int {
 		return strings.Count(path.Clean(b), "/") - strings.Count(path.Clean(a), "/")
 	})

@@ -9,6 +9,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -203,14 +204,7 @@ func (i *layerInfo) forOverlay(root *os.Root) {
 	}
 }
 
-func sorted(set map[string]bool) []string {
-	var names []string
-	for n := range set {
-		names = append(names, n)
-	}
-	slices.Sort(names)
-	return names
-}
+func sorted(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }
 
 // realFolder makes a folder, and reports false where something else stands in the way.
 func realFolder(root *os.Root, dir string) (bool, error) {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,12 +59,7 @@ func (i Image) Write(t testing.TB) string {
 			add(file[1:], 0o755, content)
 		}
 	}
-	var names []string
-	for name := range i.Files {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(i.Files)) {
 		mode := int64(0o644)
 		if name[len(name)-1] == '/' {
 			mode = 0o1777

@@ -32,13 +32,12 @@ type Script struct {
 }
 
 type running struct {
-	spec     *isolation.Spec
-	script   Script
-	pid      int
-	attached bool // the runner that is open has told of it
-	held     bool
-	ended    *isolation.Event
-	until    time.Duration // of its lease
+	spec   *isolation.Spec
+	script Script
+	pid    int
+	held   bool
+	ended  *isolation.Event
+	until  time.Duration // of its lease
 }
 
 var _ isolation.Declarer = (*Runner)(nil)
@@ -60,8 +59,7 @@ func (r *Runner) Open(known []string, events func(isolation.Event)) error {
 	for _, id := range known {
 		keep[id] = true
 	}
-	for id, c := range r.containers {
-		c.attached = false
+	for id := range r.containers {
 		if !keep[id] {
 			delete(r.containers, id)
 		}
@@ -103,7 +101,6 @@ func (r *Runner) begin(c *running) []isolation.Event {
 	if c.held {
 		return nil
 	}
-	c.attached = true
 	if c.script.Fail != offer.ReasonNone {
 		delete(r.containers, id)
 		return []isolation.Event{{Kind: isolation.StartFailed, Container: id, Reason: c.script.Fail, Message: "scripted"}}

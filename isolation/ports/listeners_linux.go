@@ -3,6 +3,7 @@ package ports
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -144,12 +145,7 @@ func members(table proctree.Table, roots []proctree.ID) []int {
 	for _, id := range ids {
 		seen[id.PID] = true
 	}
-	pids := make([]int, 0, len(seen))
-	for pid := range seen {
-		pids = append(pids, pid)
-	}
-	slices.Sort(pids)
-	return pids
+	return slices.Sorted(maps.Keys(seen))
 }
 
 func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -36,7 +37,7 @@ func (a *Hierarchical) Describe() string {
 			if s.overcommitted {
 				state += ",over"
 			}
-			row("%s\t%s\t%s\t%s", s.id, state, dash(a.value(s.total).String()), dash(a.value(s.free).String()))
+			row("%s\t%s\t%s\t%s", s.id, state, describe.Dash(a.value(s.total).String()), describe.Dash(a.value(s.free).String()))
 		}
 	})
 	if len(a.maintenance.slaves) > 0 {
@@ -128,12 +129,5 @@ func (a *Hierarchical) printAbove(v vec, floor int64) string {
 			parts = append(parts, a.kinds.names[k]+":"+resource.Scalar(x).String())
 		}
 	}
-	return dash(strings.Join(parts, ";"))
-}
-
-func dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
+	return describe.Dash(strings.Join(parts, ";"))
 }

@@ -103,7 +103,7 @@ func (x *explainer) explainShortfall(u *subject, s *slave, v *preview) {
 	case inOpen && x.explainHidden(u, s, &v.open, missing, v.view.qty):
 	case inTotal:
 		for _, m := range missing {
-			g := x.fillShortfall(u, s, f, set, m, v, &total)
+			g := x.fillShortfall(u, f, set, m, v, &total)
 			g.Change = Change{Kind: FreeOn, Slave: s.id, Name: g.Name, Amount: g.Want - g.Have}
 			x.add(u, s, g, nil, int64(g.Change.Amount))
 		}
@@ -115,7 +115,7 @@ func (x *explainer) explainShortfall(u *subject, s *slave, v *preview) {
 	case all.satisfies(sets) && x.explainHidden(u, s, &all, missing, v.view.qty):
 	default:
 		for _, m := range missing {
-			g := x.fillShortfall(u, s, f, set, m, v, &total)
+			g := x.fillShortfall(u, f, set, m, v, &total)
 			g.Change = Change{Kind: AskLess, Role: u.c.role.name, Name: g.Name, Amount: g.Total}
 			x.add(u, s, g, nil, int64(g.Want-g.Total))
 		}
@@ -127,7 +127,7 @@ func (x *explainer) explainShortfall(u *subject, s *slave, v *preview) {
 }
 
 // fillShortfall completes f with the numbers for amount m of the given set.
-func (x *explainer) fillShortfall(u *subject, s *slave, f Finding, set int, m amount, v *preview, total *resourceSum) Finding {
+func (x *explainer) fillShortfall(u *subject, f Finding, set int, m amount, v *preview, total *resourceSum) Finding {
 	f.Set = u.quantities(x.a, f.Cause, set)
 	f.Name = x.kindName(m, f.Set)
 	f.Want, f.Have, f.Total = resource.Scalar(m.min), resource.Scalar(v.view.qty.at(m.kind)), resource.Scalar(total.qty.at(m.kind))

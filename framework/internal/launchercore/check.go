@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -158,40 +157,4 @@ func (c *Core) checkOffers() error {
 		return fmt.Errorf("%d offers are in the pool, and %d are found by id", n, len(c.pool.byOffer))
 	}
 	return nil
-}
-
-// Describe prints the state, for scenarios and for operators.
-func (c *Core) Describe() string {
-	var b strings.Builder
-	live := 0
-	for _, m := range c.tasks {
-		if m.isLive() {
-			live++
-		}
-	}
-	fmt.Fprintf(&b, "%d tasks, %d attempts, %d strays, %d offers at hand, %d delays\n", len(c.tasks), live, len(c.replaced), len(c.pool.byOffer), len(c.backoffs))
-	for _, u := range c.unitsBySubmission() {
-		kind := "task"
-		if u.group {
-			kind = "group"
-		}
-		fmt.Fprintf(&b, "%s %s %s, attempt %d, failures %d, losses %d\n", kind, u.id, phases[u.phase], u.attempt, u.failures, u.losses)
-		if u.phase != placed {
-			continue
-		}
-		for _, m := range u.members {
-			state := m.state.String()
-			if m.ended {
-				state += ", over"
-			}
-			fmt.Fprintf(&b, "  %s on %s %s\n", m.at.Task, m.at.Slave, state)
-		}
-	}
-	var strays []string
-	for id, s := range c.replaced {
-		strays = append(strays, fmt.Sprintf("stray %s on %s\n", id, s.at.Slave))
-	}
-	slices.Sort(strays)
-	b.WriteString(strings.Join(strays, ""))
-	return b.String()
 }

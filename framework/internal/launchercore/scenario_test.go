@@ -2,6 +2,7 @@ package launchercore
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -454,4 +455,40 @@ func show(e Effect) string {
 		return s
 	}
 	return fmt.Sprintf("%T", e)
+}
+
+// Describe prints the state, for scenarios.
+func (c *Core) Describe() string {
+	var b strings.Builder
+	live := 0
+	for _, m := range c.tasks {
+		if m.isLive() {
+			live++
+		}
+	}
+	fmt.Fprintf(&b, "%d tasks, %d attempts, %d strays, %d offers at hand, %d delays\n", len(c.tasks), live, len(c.replaced), len(c.pool.byOffer), len(c.backoffs))
+	for _, u := range c.unitsBySubmission() {
+		kind := "task"
+		if u.group {
+			kind = "group"
+		}
+		fmt.Fprintf(&b, "%s %s %s, attempt %d, failures %d, losses %d\n", kind, u.id, phases[u.phase], u.attempt, u.failures, u.losses)
+		if u.phase != placed {
+			continue
+		}
+		for _, m := range u.members {
+			state := m.state.String()
+			if m.ended {
+				state += ", over"
+			}
+			fmt.Fprintf(&b, "  %s on %s %s\n", m.at.Task, m.at.Slave, state)
+		}
+	}
+	var strays []string
+	for id, s := range c.replaced {
+		strays = append(strays, fmt.Sprintf("stray %s on %s\n", id, s.at.Slave))
+	}
+	slices.Sort(strays)
+	b.WriteString(strings.Join(strays, ""))
+	return b.String()
 }

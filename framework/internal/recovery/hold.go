@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/meros-project/meros/offer"
@@ -25,14 +24,6 @@ func StartsOnResume(kind, subject, message string) offer.Problem {
 func EndsOnResume(kind, subject, message string) offer.Problem {
 	return offer.Problem{Code: "resume-ends-work", Severity: offer.SeverityInfo, Kind: kind, Subject: subject, Message: message,
 		Advice: "Define again what must go on, before you resume."}
-}
-
-// Count words a number for an announcement, as in "1 instance" or "2 instances".
-func Count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // NotStarted explains a call that timed out before its framework ran. A node starts no framework

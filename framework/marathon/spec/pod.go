@@ -3,6 +3,7 @@ package spec
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -419,11 +420,8 @@ func (p *Pod) part(k *PodContainer, held []Mount) *App {
 			a.Env[name] = v
 		}
 	}
-	for _, from := range []map[string]string{p.Labels, k.Labels} {
-		for name, v := range from {
-			a.Labels[name] = v
-		}
-	}
+	maps.Copy(a.Labels, p.Labels)
+	maps.Copy(a.Labels, k.Labels)
 	a.CPUs, a.Mem, a.Disk, a.GPUs = k.Resources.CPUs, k.Resources.Mem, k.Resources.Disk, k.Resources.GPUs
 	a.GPUShare, a.ResourceLimits = k.Resources.GPUShare, k.ResourceLimits
 	a.Fetch, a.StopSignal = k.Artifacts, k.StopSignal

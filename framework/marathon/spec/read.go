@@ -375,12 +375,7 @@ func (o *object) environment(name string, to *map[string]Value) {
 		return
 	}
 	out := make(map[string]Value, len(inner.fields))
-	names := make([]string, 0, len(inner.fields))
-	for n := range inner.fields {
-		names = append(names, n)
-	}
-	slices.Sort(names)
-	for _, n := range names {
+	for _, n := range sortedKeys(inner.fields) {
 		var v Value
 		path := fmt.Sprintf("%s/%s", inner.path, n)
 		if err := json.Unmarshal(inner.fields[n], (*lenient.Text)(&v.Text)); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -105,18 +106,18 @@ func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 func (q *request) advise(d *mastercore.QueuedDemand) (advice, command string) {
 	lacks := amounts(d.Lacks)
 	switch d.Obstacle() {
-	case mastercore.ObstacleLimit:
+	case planner.ObstacleLimit:
 		return q.adviseLimit(d)
-	case mastercore.ObstacleSize:
+	case planner.ObstacleSize:
 		if d.Constraints != "" {
 			return "Relax its constraints (" + d.Constraints + "), or add slaves on which it can meet them.", ""
 		}
 		return "Add slaves that suit it and have room for " + amounts(d.TooLarge) + ", or ask for less.", ""
-	case mastercore.ObstacleGuarantees:
+	case planner.ObstacleGuarantees:
 		return "Lower the unused guarantees of other roles by " + lacks + ", or add that much.", ""
-	case mastercore.ObstaclePaused:
+	case planner.ObstaclePaused:
 		return "Its framework must accept or decline the offers that it gets.", ""
-	case mastercore.ObstacleRecovery:
+	case planner.ObstacleRecovery:
 		return "Bring the missing slaves back, or mark them gone.", ""
 	}
 	switch {
@@ -128,7 +129,7 @@ func (q *request) advise(d *mastercore.QueuedDemand) (advice, command string) {
 		return "Free or add " + lacks + ".", ""
 	case len(d.Lacks) > 0:
 		return "Free " + lacks + " more on the emptiest slave, or add a slave.", ""
-	case d.Obstacle() == mastercore.ObstacleBooked:
+	case d.Obstacle() == planner.ObstacleBooked:
 		return "Enough is free in total. Relax its constraints, split it into smaller tasks, or raise its priority.", ""
 	}
 	return "", ""

@@ -1,4 +1,4 @@
-// Package describe prints the state of cores as tables, for scenarios and for operators.
+// Package describe prints the state of cores as tables and counts, for scenarios and for operators.
 package describe
 
 import (
@@ -31,4 +31,12 @@ func Dash(s string) string {
 		return "-"
 	}
 	return s
+}
+
+// Count words a number, as in "1 instance" or "2 instances".
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -52,7 +52,7 @@ func scheduleRow(p job.PeriodicSpec) []string {
 		when = "every " + time.Duration(p.Every).String()
 	}
 	if !p.Next.IsZero() {
-		next = batchTime(p.Next)
+		next = localTime(p.Next)
 	}
 	state, note := "active", ""
 	if s := p.Status; s.Failures > 0 {

@@ -95,7 +95,7 @@ func collectBatchJobs(ctx context.Context, jobs *jobclient.Client, q job.Query, 
 
 func printBatchJobs(cmd *cobra.Command, found []job.Job) error {
 	return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j job.Job) []string {
-		return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
+		return []string{j.ID, j.Name, string(j.State), localTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
 			cmdutil.OrDash(batchNumber(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
 	})
 }
@@ -198,8 +198,8 @@ func printBatchJob(cmd *cobra.Command, j job.Job) error {
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
 		{"After any:", strings.Join(j.AfterAny, ", ")}, {"After failure:", strings.Join(j.AfterFailure, ", ")},
 		{"Directory:", j.Directory}, {"Stdout:", j.Stdout}, {"Stderr:", j.Stderr}, {"Reason:", string(j.Reason)},
-		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
-		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", localTime(j.Submitted)}, {"Started:", localTime(j.Started)},
+		{"Ended:", localTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
 	if j.Round != 0 {
 		rows = append(rows, []string{"Round:", strconv.Itoa(j.Round)})
 	}
@@ -239,7 +239,7 @@ func printBatchJob(cmd *cobra.Command, j job.Job) error {
 		if a.Slot != "" {
 			task += " (in " + a.Slot + ")"
 		}
-		attempts = append(attempts, []string{strconv.Itoa(a.Number), task, cmdutil.OrDash(cmp.Or(a.Hostname, a.Slave)), cmdutil.OrDash(batchTime(a.Started)),
+		attempts = append(attempts, []string{strconv.Itoa(a.Number), task, cmdutil.OrDash(cmp.Or(a.Hostname, a.Slave)), cmdutil.OrDash(localTime(a.Started)),
 			cmdutil.OrDash(batchSpan(a.Started, a.Ended)), a.State, cmdutil.OrDash(a.Error)})
 	}
 	fmt.Fprintln(out)
@@ -294,13 +294,6 @@ func batchData(d job.Data) string {
 		return strings.ToValidUTF8(string(d[:maxShownData]), "") + "... (--json has all)"
 	}
 	return string(d)
-}
-
-func batchTime(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.Local().Format(time.DateTime)
 }
 
 // batchRunTime is the length of a job's latest attempt. An array has none, and counts from its submission.

@@ -29,7 +29,7 @@ func (x *chaos) offerID() offer.OfferID {
 }
 
 func (x *chaos) one() {
-	if x.core == nil || x.core.Ended() {
+	if x.core == nil || x.core.ended {
 		x.core = nil
 		x.held = nil
 		x.acked, x.deliveries = map[offer.UUID]bool{}, map[offer.UUID]int{}

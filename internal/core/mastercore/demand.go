@@ -13,16 +13,6 @@ import (
 // A QueuedDemand is one demand in a View. Position and explanation may be a second old.
 type QueuedDemand = planner.Entry
 
-// The obstacles of a QueuedDemand.
-const (
-	ObstacleLimit      = planner.ObstacleLimit
-	ObstacleBooked     = planner.ObstacleBooked
-	ObstacleGuarantees = planner.ObstacleGuarantees
-	ObstaclePaused     = planner.ObstaclePaused
-	ObstacleRecovery   = planner.ObstacleRecovery
-	ObstacleSize       = planner.ObstacleSize
-)
-
 // Queue returns all demands in the order of their positions, those without one last.
 func (v *viewData) Queue() []QueuedDemand {
 	out := make([]QueuedDemand, 0, v.queue.Len())

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/describe"
 )
 
 // Describe prints the core as aligned tables, sorted, for scenarios and for operators.
@@ -14,8 +16,8 @@ func (c *Core) Describe() string { return c.View().Describe() }
 func (v *viewData) Describe() string {
 	var b strings.Builder
 	s := v.Summary()
-	fmt.Fprintf(&b, "master %s of cluster %s, reign %d: %d slaves (%d not back, %d silent), %d frameworks away, %d offers", orNone(s.Master),
-		orNone(string(s.Cluster)), s.Reign, s.Admitted, s.Recovering, s.Silent, s.Away, s.Offers)
+	fmt.Fprintf(&b, "master %s of cluster %s, reign %d: %d slaves (%d not back, %d silent), %d frameworks away, %d offers", describe.Dash(s.Master),
+		describe.Dash(string(s.Cluster)), s.Reign, s.Admitted, s.Recovering, s.Silent, s.Away, s.Offers)
 	if s.QuotaHeld {
 		b.WriteString(", quota held")
 	}
@@ -43,12 +45,12 @@ func (v *viewData) Describe() string {
 	}
 	table("slave\thost\tstate\ttasks\ttotal\tused\toffered", func(row func(...any)) {
 		for s := range v.Slaves() {
-			row(s.ID, s.Hostname, slaveWords(s), s.Tasks, orNone(s.Resources.String()), orNone(s.Used.String()), orNone(s.Offered.String()))
+			row(s.ID, s.Hostname, slaveWords(s), s.Tasks, describe.Dash(s.Resources.String()), describe.Dash(s.Used.String()), describe.Dash(s.Offered.String()))
 		}
 	})
 	table("framework\tname\tstate\troles\ttasks\tended", func(row func(...any)) {
 		for f := range v.Frameworks() {
-			row(f.ID, orNone(f.Name), frameworkWords(f), strings.Join(f.Roles, ","), f.Tasks, f.Ended)
+			row(f.ID, describe.Dash(f.Name), frameworkWords(f), strings.Join(f.Roles, ","), f.Tasks, f.Ended)
 		}
 	})
 	table("offer\tframework\tslave\trole\tresources", func(row func(...any)) {
@@ -64,23 +66,16 @@ func (v *viewData) Describe() string {
 	table("remnant\tframework\tslave\trole\tresources", func(row func(...any)) {
 		for s := range v.Slaves() {
 			for _, r := range s.Remnants {
-				row(string(r.Task)+string(r.Executor), r.Framework, s.ID, r.Role, orNone(r.Resources.String()))
+				row(string(r.Task)+string(r.Executor), r.Framework, s.ID, r.Role, describe.Dash(r.Resources.String()))
 			}
 		}
 	})
 	table("role\tweight\tguarantee\tlimit", func(row func(...any)) {
 		for r := range v.Roles() {
-			row(r.Role, r.Weight, orNone(r.Guarantee.String()), orNone(r.Limit.String()))
+			row(r.Role, r.Weight, describe.Dash(r.Guarantee.String()), describe.Dash(r.Limit.String()))
 		}
 	})
 	return b.String()
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
 }
 
 func slaveWords(s Slave) string {

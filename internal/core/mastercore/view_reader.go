@@ -44,7 +44,6 @@ type viewReader interface {
 	ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string]
 	HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task]
 	Service(name string) (best Framework, found bool)
-	Shows(id offer.FrameworkID) bool
 	UsedByRole(id offer.SlaveID) (out []allocator.Allotment)
 	Uses(yield func(offer.FrameworkID, resource.Resources))
 	InverseOffers() iter.Seq2[Slave, Asked]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -59,7 +60,7 @@ func (d *demand) constraintNames() (names []string) {
 		}
 		for _, limit := range u.spread {
 			if limit.most > 0 {
-				add("at most " + plural(limit.most, "task") + " per " + subjectName(d.spread[limit.index].subject))
+				add("at most " + describe.Count(limit.most, "task") + " per " + subjectName(d.spread[limit.index].subject))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -79,7 +80,7 @@ func (p *Planner) waitText(d *demand, why cause, st *offer.DemandStatus) string 
 	case causeBacklog:
 		return "waits for a busy slave to catch up with earlier launches"
 	case causePreempting:
-		return fmt.Sprintf("is preempting %s on %s", plural(pl.killed, "task"), plural(len(pl.slots), "slave"))
+		return fmt.Sprintf("is preempting %s on %s", describe.Count(pl.killed, "task"), describe.Count(len(pl.slots), "slave"))
 	case causePlanned:
 		return p.planText(pl, st.Start)
 	case causeLimit:
@@ -190,7 +191,7 @@ func (p *Planner) limitText(d *demand, name string) string {
 func (p *Planner) planText(pl *plan, start time.Time) string {
 	where := p.info(pl.slots[0].slave).Hostname
 	if others := len(pl.slots) - 1; others > 0 {
-		where += " plus " + plural(others, "other slave")
+		where += " plus " + describe.Count(others, "other slave")
 	}
 
 	switch {

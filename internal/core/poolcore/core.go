@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -347,7 +348,7 @@ func (c *Core) Delete(now time.Time, name string, how pool.Removal) ([]Effect, e
 		return nil, offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("pool %.40q: does not exist", name))
 	case how == pool.IfEmpty && len(p.machines)+len(p.unclaimed) > 0:
 		return nil, offer.Refuse(offer.ReasonInUse, fmt.Sprintf("pool %s: has %s; use --drain to end their tasks and delete them", name,
-			plural(len(p.machines)+len(p.unclaimed), "machine")))
+			describe.Count(len(p.machines)+len(p.unclaimed), "machine")))
 	}
 	c.begin(now)
 	p.Deleting = true
@@ -370,11 +371,4 @@ func (c *Core) finishDeletion(p *group) {
 		c.pools = slices.DeleteFunc(c.pools, func(o *group) bool { return o == p })
 		c.emit(Note{Event: "pool deleted", Pool: p.def.Name})
 	}
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

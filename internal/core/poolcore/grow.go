@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/master/pool"
@@ -217,7 +218,7 @@ func (b *budget) refusal(machines int, price float64) string {
 		return b.stop
 	case b.machines+machines > def.Max:
 		b.refused = true
-		return "is limited by its maximum of " + plural(def.Max, "machine")
+		return "is limited by its maximum of " + describe.Count(def.Max, "machine")
 	case def.MaxCostPerHour > 0 && b.cost+price > def.MaxCostPerHour+rounding:
 		b.refused = true
 		return fmt.Sprintf("is limited by its cost of %v an hour", def.MaxCostPerHour)
@@ -430,7 +431,7 @@ func (s *search) sentence(d int) string {
 	first := slices.Min(slices.Collect(maps.Keys(s.coming[d])))
 	text += " in pool " + s.types[first].p.def.Name
 	if m := s.owners[first]; m != nil && m.unconfirmed() {
-		text = "pool " + m.Pool + " waits for its provider to confirm " + plural(n, "machine")
+		text = "pool " + m.Pool + " waits for its provider to confirm " + describe.Count(n, "machine")
 	}
 	if s.trial.Waiting(d) > 0 && s.limits[d] != "" {
 		text += "; " + s.limits[d]

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+
+	"github.com/meros-project/meros/internal/base/describe"
 )
 
 // makingWay is the record.Removed of a machine that yields its place.
@@ -33,7 +35,7 @@ func (s *search) reachMinimum(b *budget) {
 		if cheapest == nil {
 			return
 		}
-		s.order(order{options: []*option{cheapest}, reason: "for the minimum of " + plural(b.p.def.Min, "machine")})
+		s.order(order{options: []*option{cheapest}, reason: "for the minimum of " + describe.Count(b.p.def.Min, "machine")})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -69,7 +70,7 @@ func (c *Core) describe(p *group, m *machine, idleTime time.Duration) (pool.Stat
 	case m.Phase == removing:
 		return pool.Removing, m.Removed
 	case !m.idle():
-		return pool.Busy, "runs " + plural(m.slave().Work, "task")
+		return pool.Busy, "runs " + describe.Count(m.slave().Work, "task")
 	case m.reserved():
 		return pool.Idle, "has a persistent volume or a reservation"
 	case m.wantedFor != "":
@@ -79,7 +80,7 @@ func (c *Core) describe(p *group, m *machine, idleTime time.Duration) (pool.Stat
 	case left(m.idleSince, idleTime) > 0:
 		return pool.Idle, fmt.Sprintf("has %v of its idle time left", left(m.idleSince, idleTime))
 	}
-	return pool.Idle, "is needed for the minimum of " + plural(p.def.Min, "machine")
+	return pool.Idle, "is needed for the minimum of " + describe.Count(p.def.Min, "machine")
 }
 
 // failure returns how the provider fails, if it has so often in a row.
@@ -162,16 +163,16 @@ func (c *Core) Problems() (list []offer.Problem) {
 		lost := slices.DeleteFunc(slices.Clone(p.machines), func(m *machine) bool { return m.Phase == deleting || !m.slave().Lost })
 		if vanished := c.vanished(p); len(vanished) > 0 {
 			add(name, offer.Problem{Code: "pool-unreachable",
-				Message: "has " + plural(len(vanished), "machine") + " that its provider does not list and whose slave is silent",
+				Message: "has " + describe.Count(len(vanished), "machine") + " that its provider does not list and whose slave is silent",
 				Advice: "A restored snapshot brings back the records of deleted machines. meros pool show " + name +
 					" lists them. For each that no longer exists, run as for the first: meros gone " + string(vanished[0].slave().ID)})
 		} else if len(lost) > 0 {
-			add(name, offer.Problem{Code: "pool-unreachable", Message: "pays for " + plural(len(lost), "machine") + " whose slave is unreachable",
+			add(name, offer.Problem{Code: "pool-unreachable", Message: "pays for " + describe.Count(len(lost), "machine") + " whose slave is unreachable",
 				Advice: "meros pool show " + name + " lists them. To have one deleted, run: meros gone " + string(lost[0].slave().ID)})
 		}
 		if len(p.unclaimed) > 0 && c.now.Sub(p.unclaimed[0].Created) > leaderGrace {
 			add(name, offer.Problem{Code: "pool-unclaimed", Since: p.unclaimed[0].Created,
-				Message: "has " + plural(len(p.unclaimed), "machine") + " with no record and no slave",
+				Message: "has " + describe.Count(len(p.unclaimed), "machine") + " with no record and no slave",
 				Advice:  "meros pool show " + name + " lists them. Delete those that you do not need at the provider."})
 		}
 	}
@@ -182,7 +183,7 @@ func (c *Core) Problems() (list []offer.Problem) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(unknown))[:min(len(unknown), pool.MaxPools)] {
-		add(name, offer.Problem{Code: "pool-unknown", Message: "does not exist, but has " + plural(unknown[name], "slave") + ", which nothing will remove",
+		add(name, offer.Problem{Code: "pool-unknown", Message: "does not exist, but has " + describe.Count(unknown[name], "slave") + ", which nothing will remove",
 			Advice: "Set the pool again, and it adopts them. Or delete their machines at the provider."})
 	}
 	return list
@@ -236,7 +237,7 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 			if s.trial.OverQuota(d) {
 				why = "the quota limit of its role leaves no room"
 			}
-			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of %.64q of %.64q: %s", plural(n, "task"), demandName(w.ID), w.Framework, why))
+			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of %.64q of %.64q: %s", describe.Count(n, "task"), demandName(w.ID), w.Framework, why))
 		}
 	}
 	return plan, nil

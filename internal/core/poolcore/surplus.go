@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -90,7 +91,7 @@ func (p *group) excess() (offer.Problem, bool) {
 	if p.Deleting || !p.exceeds(machines, cost) {
 		return offer.Problem{}, false
 	}
-	text := fmt.Sprintf("has %s, above its maximum of %d", plural(machines, "machine"), p.def.Max)
+	text := fmt.Sprintf("has %s, above its maximum of %d", describe.Count(machines, "machine"), p.def.Max)
 	if machines <= p.def.Max {
 		text = fmt.Sprintf("costs %.6g an hour, above its limit of %v", cost, p.def.MaxCostPerHour)
 	}

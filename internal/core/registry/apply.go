@@ -274,7 +274,7 @@ func (s *State) admitFramework(op *AdmitFramework) Result {
 	if len(f.Roles) == 0 {
 		f.Roles = []string{resource.AnyRole}
 	}
-	if bad := ValidateFramework(&f); bad != nil {
+	if bad := offercheck.ValidateFramework(&f); bad != nil {
 		return resultOf(bad)
 	}
 	if f.Capabilities.Has(offer.StandBy) {
@@ -324,7 +324,7 @@ func (s *State) updateFramework(op *UpdateFramework) *offer.Refusal {
 	if len(f.Roles) == 0 {
 		f.Roles = []string{resource.AnyRole}
 	}
-	if bad := ValidateFramework(&f); bad != nil {
+	if bad := offercheck.ValidateFramework(&f); bad != nil {
 		return bad
 	}
 	adoptable := r.Framework.Principal == "" && s.Level() >= AdoptLevel

@@ -84,9 +84,3 @@ func checkAttribute(a *offer.Attribute) *offer.Refusal {
 	}
 	return nil
 }
-
-// ValidateFramework returns why the registry would refuse a framework's description, or nil.
-func ValidateFramework(f *offer.Framework) *offer.Refusal { return offercheck.ValidateFramework(f) }
-
-// ValidateRoles checks the names of roles and that none is listed twice.
-func ValidateRoles(roles []string) *offer.Refusal { return offercheck.ValidateRoles(roles) }

@@ -95,9 +95,6 @@ func (v *View) Frameworks() iter.Seq[*FrameworkRecord] {
 	}
 }
 
-// FrameworkCount is the number of records that Frameworks returns.
-func (v *View) FrameworkCount() int { return v.frameworks.Len() }
-
 // Role returns a role's record. A role with only defaults has none.
 func (v *View) Role(role string) (*RoleRecord, bool) { return v.roles.Get(role) }
 

@@ -118,7 +118,6 @@
 //   - history.go: what the shell records of an ended task.
 //   - view.go: snapshots for readers.
 //   - stats.go: metrics.
-//   - describe.go: the state as tables.
 //   - check.go: the invariants. Health checks are in health.go.
 //
 // Decided elsewhere:

@@ -13,13 +13,12 @@ const sigkillInterval = 10 * time.Second
 
 // killing is a kill in progress: the stop signal first, then SIGKILL at the time at.
 type killing struct {
-	at          time.Time
-	grace       time.Duration // as recorded
-	reason      offer.Reason
-	text        string
-	signalled   bool // the stop signal was requested
-	sigkillSent bool // SIGKILL was requested
-	timer       timer
+	at        time.Time
+	grace     time.Duration // as recorded
+	reason    offer.Reason
+	text      string
+	signalled bool // the stop signal was requested
+	timer     timer
 
 	replayed bool // begun by an earlier run of the slave
 	// limitOnly means that nothing but the time limit wants the task ended.
@@ -155,7 +154,6 @@ func (c *Core) sendSigkill(t *task) {
 	if t.phase != phaseRunning || t.kill == nil {
 		return
 	}
-	t.kill.sigkillSent = true
 	c.emitKill(t, true)
 	c.timers.arm(&t.kill.timer, c.now.Add(sigkillInterval))
 }

@@ -7,7 +7,6 @@ type ordered[K comparable, V any] struct {
 }
 
 type node[K comparable, V any] struct {
-	key        K
 	value      V
 	prev, next *node[K, V]
 	removed    bool
@@ -27,7 +26,7 @@ func (o *ordered[K, V]) put(k K, v V) {
 	if o.nodes == nil {
 		o.nodes = map[K]*node[K, V]{}
 	}
-	n := &node[K, V]{key: k, value: v, prev: o.last}
+	n := &node[K, V]{value: v, prev: o.last}
 	if o.last != nil {
 		o.last.next = n
 	} else {

@@ -23,15 +23,8 @@ type (
 // The kinds of records.
 const (
 	RecordRegistered      = slaverecord.RecordRegistered
-	RecordReign           = slaverecord.RecordReign
 	RecordLaunched        = slaverecord.RecordLaunched
 	RecordUpdated         = slaverecord.RecordUpdated
 	RecordAcked           = slaverecord.RecordAcked
-	RecordResources       = slaverecord.RecordResources
-	RecordDraining        = slaverecord.RecordDraining
 	RecordExecutorStarted = slaverecord.RecordExecutorStarted
-	RecordExecutorEnded   = slaverecord.RecordExecutorEnded
-	RecordBoot            = slaverecord.RecordBoot
-	RecordKilled          = slaverecord.RecordKilled
-	RecordReadied         = slaverecord.RecordReadied
 )

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -510,10 +511,7 @@ func (i *Isolator) discard(ctx context.Context, g group) error {
 // retry looks once at what could not be removed before.
 func (i *Isolator) retry() {
 	i.mu.Lock()
-	names := make([]string, 0, len(i.stuck))
-	for name := range i.stuck {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(i.stuck))
 	i.mu.Unlock()
 	over, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -84,9 +84,6 @@ func Sort(views []View) {
 	slices.SortFunc(views, func(a, b View) int { return strings.Compare(a.Job.Name, b.Job.Name) })
 }
 
-// Deposed reports whether another instance leads. The core must then be discarded.
-func (c *Core) Deposed() bool { return c.deposed }
-
 // Loaded reports whether the core has its state and leads.
 func (c *Core) Loaded() bool { return c.loaded && !c.deposed }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/fair"
 	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
@@ -87,7 +88,7 @@ func (c *Core) holdProblems() []offer.Problem {
 	if !c.onHold || c.objects.Len() == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("has %s whose tasks may start or stop", recovery.Count(c.objects.Len(), "object"))
+	text := fmt.Sprintf("has %s whose tasks may start or stop", describe.Count(c.objects.Len(), "object"))
 	return []offer.Problem{recovery.StartsOnResume("kind", c.cfg.Kind, text)}
 }
 

@@ -174,8 +174,6 @@ func codeJSON[T any](v *T, c *coder) {
 	}
 }
 
-func (j *record) encode() []byte { return joinParts(j.encodeParts()) }
-
 // encodeParts returns the record's encoding in three parts, without copying its input. The job must
 // not be cold.
 func (j *record) encodeParts() (head, input, tail []byte) {

@@ -101,3 +101,12 @@ func TestPrepare_CallerRefillsItsResources(t *testing.T) {
 	require.NoError(t, second.Prepare([]Spec{{Task: &task}}, &core.Config{}, enc))
 	require.NotEqual(t, string(first.items[0].text), string(second.items[0].text))
 }
+
+// Specs returns what the request submits.
+func (r *Request) Specs() []Spec {
+	specs := make([]Spec, len(r.items))
+	for i := range r.items {
+		specs[i] = r.items[i].Spec
+	}
+	return specs
+}

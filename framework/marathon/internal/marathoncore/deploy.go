@@ -46,14 +46,7 @@ type planCache struct {
 }
 
 // ids returns the affected apps, sorted.
-func (d *deployment) ids() []string {
-	ids := make([]string, 0, len(d.From))
-	for id := range d.From {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (d *deployment) ids() []string { return sortedKeys(d.From) }
 
 func (d *deployment) affects(id string) bool {
 	_, found := d.From[id]

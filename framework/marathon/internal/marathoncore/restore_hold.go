@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/describe"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -65,25 +66,25 @@ func (c *Core) holdProblems() []offer.Problem {
 		short = append(short, c.shortageOnHold(a, survivors[a.id])...)
 		active := a.count(0, terminating|inactive)
 		if missing := a.target() - active + a.waiting; missing > 0 {
-			starts = append(starts, recovery.StartsOnResume("service", a.id, "will try to start "+recovery.Count(missing, "instance")))
+			starts = append(starts, recovery.StartsOnResume("service", a.id, "will try to start "+describe.Count(missing, "instance")))
 		}
 		if n := len(a.instancesWhere((*instance).replacedAsUnknown)); n > 0 {
-			starts = append(starts, recovery.StartsOnResume("service", a.id, "will replace "+recovery.Count(n, "instance")+" that no slave has reported"))
+			starts = append(starts, recovery.StartsOnResume("service", a.id, "will replace "+describe.Count(n, "instance")+" that no slave has reported"))
 		}
 		if c.deploymentReplaces(a) {
 			ends = append(ends, recovery.EndsOnResume("service", a.id, "will replace its instances, because a deployment is in progress"))
 		}
 		if n := a.surplusOnResume(); n > 0 {
-			ends = append(ends, recovery.EndsOnResume("service", a.id, "will kill "+recovery.Count(n, "surplus instance")))
+			ends = append(ends, recovery.EndsOnResume("service", a.id, "will kill "+describe.Count(n, "surplus instance")))
 		}
 		if n := len(a.strays); n > 0 {
 			text := fmt.Sprintf("has %s newer than the backup, which will stop, and restart on the newest data unless copies of a volume conflict",
-				recovery.Count(n, "instance"))
+				describe.Count(n, "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 		if n := survivors[a.id]; n > 0 {
 			text := fmt.Sprintf("has %s newer than the backup, which will be killed; it will run %s of the definition that meros apps shows",
-				recovery.Count(n, "instance"), recovery.Count(a.target(), "instance"))
+				describe.Count(n, "instance"), describe.Count(a.target(), "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 	}

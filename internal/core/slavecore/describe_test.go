@@ -99,3 +99,5 @@ func describeTask(t *task) string {
 	}
 	return strings.Join(parts, " ")
 }
+
+var execPhaseNames = [...]string{"launching", "starting", "subscribed", "recovering", "stopping", "ended"}
