@@ -12,7 +12,7 @@ import (
 )
 
 func newVolumeAck() *cobra.Command {
-	const short = "Acknowledge that an app or an object has restarted on empty volumes"
+	const short = "Acknowledge that an app or an object has lost its volumes"
 	cmd := restCommand("ack OWNER", short, []string{marathonName, controllerFlag}, func(cmd *cobra.Command, s *restSession, args []string) error {
 		owner, err := s.acknowledgeLoss(cmd, args[0])
 		if err == nil {
