@@ -70,7 +70,26 @@ func TestVolumeLoss_IsAProblemUntilAcknowledged(t *testing.T) {
 func TestVolumeLoss_AWaitCannotBeAcknowledged(t *testing.T) {
 	s := loseDatabase(t, database)
 	s.requireWait("volume-missing")
-	require.ErrorContains(t, s.acknowledge(), "meros volumes recover "+s.emptyVolumes("a")[0])
+	require.ErrorContains(t, s.acknowledge(), "meros volumes restore "+s.emptyVolumes("a")[0])
+}
+
+// The trash has gone with the slave, and an earlier restore has nothing to do with the loss.
+func TestVolumeLoss_AWaitNamesTheGoneSlave(t *testing.T) {
+	s := simulate(t, 1, scriptKind())
+	lost := s.runDatabase(database)
+	s.restore(s.world.SaveSnapshot())
+	s.Run(2 * time.Minute)
+	host := s.await("a", tally{Ready: 1})[0].At.Hostname
+	s.markGone(lost.Slave)
+	s.Run(time.Minute)
+	s.stopDatabase()
+	s.apply("a", database)
+	s.restart()
+
+	advice := s.requireWait("volume-missing")
+	require.Contains(t, s.criticalProblems()[0].Message, "were on "+host+", which is gone")
+	require.Contains(t, advice, "meros volumes restore "+s.emptyVolumes("a")[0])
+	require.NotRegexp(t, "recover|absent slave", advice)
 }
 
 func TestVolumeLoss_AWipeIsNoLoss(t *testing.T) {

@@ -204,3 +204,19 @@ func TestRestore_NamesASuccessorThatReturnsLate(t *testing.T) {
 	require.Equal(t, successor, s.mountedVolume())
 	require.Empty(t, s.criticalProblems(), "the empty volumes are no rival")
 }
+
+// The object was wiped and applied again after the backup, so its data are in the trash.
+func TestRestore_NamesTheTrashBesideAReplacement(t *testing.T) {
+	s := simulate(t, 1, scriptKind())
+	s.runDatabase(database)
+	saved := s.world.SaveSnapshot()
+	s.remove("a", DeleteOptions{Wipe: true})
+	replacement := s.runDatabase(database)
+
+	s.restore(saved)
+	advice := s.requireWait("volume-awaits-adoption")
+	require.Regexp(t, "started empty.*meros volumes --trash.*meros volumes save .*meros volumes delete "+replacement.ID, advice)
+
+	s.world.DestroyVolume(replacement)
+	s.endWait()
+}

@@ -67,6 +67,16 @@ func (s *Set) Problem(blocking bool) offer.Problem {
 		Advice:  "Run meros volumes adopt " + s.ID + " to use it. " + s.deleteAdvice()}
 }
 
+// BesideMissing is Problem(true) for an instance that has lost other volumes, and so goes on waiting
+// once the orphan is deleted. The orphan may have the only copy of later writes.
+func (s *Set) BesideMissing() offer.Problem {
+	p := s.Problem(true)
+	p.Advice = fmt.Sprintf("Run meros volumes adopt %s to use it. But it may be a replacement that started empty, "+
+		"and meros volumes --trash lists a deleted original. To use that, have an operator run meros volumes save %[1]s FILE "+
+		"and then meros volumes delete %[1]s. The instance still waits, and meros status says how to recover it.", s.ID)
+	return p
+}
+
 // deleteAdvice names an operator, because a tenant may delete only the volumes that its apps have.
 func (s *Set) deleteAdvice() string {
 	return "Otherwise have an operator run meros volumes delete " + s.ID + " to destroy it and free its reserved cpus and memory."

@@ -182,6 +182,7 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 		t.ID, t.Progress = idle.ID, idle.Progress // the launcher finds volumes by the task's ID
 		t.Outranks = idle.Outranks
 		t.Verified = idle.Verified
+		t.LostOn = idle.LostOn
 		t.Empty = slices.DeleteFunc(s.volumeNumbers(), func(n int) bool { return !slices.Contains(idle.Empty, n) })
 	}
 	return t, text, nil

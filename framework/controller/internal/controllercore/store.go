@@ -89,6 +89,8 @@ type taskRecord struct {
 	VolumeRole string `json:",omitempty"` // empty without volumes
 	// Empty has the numbers of the volumes that await data.
 	Empty []int `json:",omitempty"`
+	// LostOn names the gone slave that had the awaited data, if that is certain. Older programs drop it.
+	LostOn string `json:",omitempty"`
 	// Verified is the time of the last restore, if its volumes were listed or made since then.
 	Verified time.Time `json:",omitzero"`
 	// Outranks is the latest generation of the key's volumes that an operator has decided against.

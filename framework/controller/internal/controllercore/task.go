@@ -256,7 +256,7 @@ func (c *Core) settle(o *object, t *task) {
 	lostItsData := t.awaitsData() && !o.AwaitsData // only this record says so
 	if (p.Home != "" || lostItsData) && !t.Wipe {
 		*t = task{key: t.key, taskRecord: taskRecord{ID: t.ID, Serial: t.Serial, VolumeRole: t.VolumeRole, Outranks: t.Outranks, Stopping: true, Ended: true, Idle: true,
-			Empty: t.Empty, Verified: t.Verified, Progress: core.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}}}
+			Empty: t.Empty, LostOn: t.LostOn, Verified: t.Verified, Progress: core.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}}}
 		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
 		return
 	}

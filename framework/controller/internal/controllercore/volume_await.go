@@ -123,20 +123,26 @@ func (c *Core) serveFilled(o *object, ask Asked) {
 func (c *Core) awaitedProblem(t *task) offer.Problem {
 	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical,
 		Message: "has a task, " + t.key + ", that does not start: it waits for the data of its volumes",
-		Advice:  recoverAdvice(launchercore.VolumeID(t.ID, t.Empty[0]))}
+		Advice:  t.dataAdvice()}
 	if t.Progress.Home == "" {
 		p.Message += ", which are not created yet"
 		p.Advice = "See what they wait for with meros queue. Then bring the data back with meros volumes restore VOLUME FILE, " +
 			"or start empty with meros volumes delete VOLUME"
 	}
-	if !c.restored.IsZero() { // the key may have got other volumes since the backup
+	if t.LostOn != "" {
+		p.Message += "; the old ones were on " + t.LostOn + ", which is gone"
+	} else if !c.restored.IsZero() { // the key may have got other volumes since the backup
 		p.Advice = "After a restore, first start every absent slave. " + p.Advice
 	}
 	return p
 }
 
-// recoverAdvice names an operator for a restore too, because a tenant may restore only its apps' volumes.
-func recoverAdvice(volume string) string {
-	return fmt.Sprintf("While the data are in the trash, an operator brings them back with meros volumes recover %s. "+
-		"Otherwise an operator can use a backup with meros volumes restore %[1]s FILE. To start empty, run meros volumes delete %[1]s", volume)
+// dataAdvice names an operator for a restore too, because a tenant may restore only its apps' volumes.
+func (t *task) dataAdvice() string {
+	volume := launchercore.VolumeID(t.ID, t.Empty[0])
+	useBackup := fmt.Sprintf("operator can use a backup with meros volumes restore %s FILE. To start empty, run meros volumes delete %[1]s", volume)
+	if t.LostOn != "" { // the trash has gone with the slave
+		return "An " + useBackup
+	}
+	return "While the data are in the trash, an operator brings them back with meros volumes recover " + volume + ". Otherwise an " + useBackup
 }

@@ -25,6 +25,15 @@ func TestLoad_OpensFixtureThatAwaitsData(t *testing.T) {
 	require.Equal(t, string(w.entries[1].Value), string(entry("", &waiting.taskRecord).Value))
 }
 
+// The fixture must never change. Its task awaits data that were on a gone slave.
+func TestLoad_OpensFixtureWithAGoneSlave(t *testing.T) {
+	w := openFile(t, "testdata/store-lost-on.txt", "", 2, nil)
+	o, _ := w.objects.Get("db")
+	waiting, _ := o.tasks.Get("0")
+	require.Equal(t, "host-2", waiting.LostOn)
+	require.Equal(t, string(w.entries[1].Value), string(entry("", &waiting.taskRecord).Value))
+}
+
 // The fixture must never change. Its task has HostRoot in a mount and a URI, and RestartOnLoss.
 func TestLoad_OpensFixtureWithHostRootAndRestartOnLoss(t *testing.T) {
 	w := openFile(t, "testdata/store-host-root.txt", "", 2, nil)

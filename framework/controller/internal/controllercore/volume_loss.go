@@ -3,6 +3,7 @@ package controllercore
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
@@ -18,6 +19,8 @@ type lossRecord struct {
 
 func (o *object) lossKey() string { return lossPrefix + o.name }
 
+func (t *task) homeName() string { return cmp.Or(t.Members[0].At.Hostname, string(t.Progress.Home)) }
+
 // noteLoss records that a task gets empty volumes in the place of those on a gone slave. Its record
 // must still name the old ones.
 func (c *Core) noteLoss(o *object, t *task) {
@@ -26,8 +29,7 @@ func (c *Core) noteLoss(o *object, t *task) {
 		return
 	}
 
-	host := cmp.Or(t.Members[0].At.Hostname, string(t.Progress.Home))
-	o.loss = o.loss.Plus(string(t.ID), host, c.now.UTC())
+	o.loss = o.loss.Plus(string(t.ID), t.homeName(), c.now.UTC())
 	c.save(o, o.lossKey(), &lossRecord{o.meta.UID, *o.loss})
 	c.reviewLater(o)
 }
@@ -54,11 +56,12 @@ func (c *Core) loadLoss(e keyvalue.Entry) {
 
 func (c *Core) serveAcknowledgement(o *object, ask Asked) {
 	var refusal *offer.Refusal
-	switch awaited := o.emptyVolumes(); {
+	tasks := o.tasks.Values()
+	switch waiting := slices.IndexFunc(tasks, (*task).awaitsData); {
 	case o.Generation == 0:
 		refusal = c.refusal(offer.ReasonUnknownID, o.name, "does not exist")
-	case o.loss == nil && len(awaited) > 0:
-		refusal = c.refusal(offer.ReasonInUse, o.name, "has not restarted, but waits for the data of its volumes. %s", recoverAdvice(awaited[0]))
+	case o.loss == nil && waiting >= 0:
+		refusal = c.refusal(offer.ReasonInUse, o.name, "has not restarted, but waits for the data of its volumes. %s", tasks[waiting].dataAdvice())
 	}
 	if refusal != nil || o.loss == nil {
 		c.effect(Answer{ask.Token, Reply{Err: refusal}, true})

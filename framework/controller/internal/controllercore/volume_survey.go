@@ -213,6 +213,12 @@ func (c *Core) replaceMissingVolumes(o *object, t *task, slaveGone bool) {
 	if slaveGone {
 		waits = t.template.WaitsOnLoss()
 	}
+	if !t.awaitsData() { // otherwise its data were lost earlier
+		t.LostOn = ""
+		if waits && slaveGone && t.Verified.Equal(c.restored) {
+			t.LostOn = t.homeName()
+		}
+	}
 	if waits {
 		t.Empty = t.template.volumeNumbers()
 	} else if slaveGone {
@@ -258,7 +264,7 @@ func (t taskRecord) on(s *inventory.Set) taskRecord {
 	t.ID = offer.TaskID(s.Task)
 	t.Progress = core.Progress{Home: s.Slave}
 	t.Live, t.Outranks = false, 0
-	t.Empty = nil
+	t.Empty, t.LostOn = nil, ""
 	if s.State == inventory.Filling {
 		for n := range s.Count {
 			t.Empty = append(t.Empty, n)
@@ -367,9 +373,15 @@ func (c *Core) volumeProblems(o *object) (list []offer.Problem) {
 		if rival := o.newestRival(t); rival != nil && !t.Ended && !t.Stopping {
 			return append(list, rival.Conflict(launchercore.VolumeID(t.ID, 0), !t.Live))
 		}
-		if o.awaitsAdoption(t) {
-			return append(list, o.orphansOf(t)[0].Problem(true))
+		if !o.awaitsAdoption(t) {
+			continue
 		}
+
+		orphan := o.orphansOf(t)[0]
+		if t.awaitsData() && t.LostOn == "" {
+			return append(list, orphan.BesideMissing())
+		}
+		return append(list, orphan.Problem(true))
 	}
 
 	unused := o.orphans[0].Problem(false)

@@ -296,6 +296,8 @@ func (c *Core) surveyProblems(a *app) []offer.Problem {
 	switch {
 	case blocking != nil && waiting != nil && slices.Contains(c.rivalsOf(a, waiting.ID, waiting.Stamp), blocking):
 		p = blocking.Conflict(waiting.volumeID(0), true)
+	case missing != nil && slices.Contains(a.survey.orphans, blocking): // it is no copy of the missing ones
+		p = blocking.BesideMissing()
 	case blocking != nil:
 		p = blocking.Problem(true)
 	case missing != nil && a.target() > 0:

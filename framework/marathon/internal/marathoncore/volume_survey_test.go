@@ -115,3 +115,29 @@ func TestSurvey_ScaleOutLooksForOrphansFirst(t *testing.T) {
 	w.pass(time.Minute)
 	require.Contains(t, w.problemCodes(), "volume-awaits-adoption")
 }
+
+// The app was deleted and applied again after the backup, so its data are in the trash.
+func TestSurvey_NamesTheTrashBesideAReplacement(t *testing.T) {
+	const orphan = "db.00000000-0000-4000-8000-000000000000"
+	w, do := newDatabase(t)
+	do("place", "")
+	do("run", "db1")
+	do("patch", `{"instances":0}`, "/db")
+	do("kill-done", "db1")
+	labels := []resource.Label{{Key: inventory.TaskLabel, Value: orphan}}
+	w.volumes = &offer.VolumeList{Complete: []offer.SlaveID{"s1"},
+		Volumes: []offer.ListedVolume{{ID: orphan + ".0", Role: "db", Slave: "s9", Labels: labels}}}
+	do("next-leader", "")
+	w.pass(time.Minute)
+	do("patch", `{"instances":1}`, "/db")
+	w.pass(time.Minute)
+
+	require.Contains(t, w.problemCodes(), "volume-awaits-adoption")
+	advice := w.c.problems[slices.Index(w.problemCodes(), "volume-awaits-adoption")].Advice
+	require.Regexp(t, "started empty.*meros volumes --trash.*meros volumes save .*meros volumes delete "+orphan, advice)
+
+	w.volumes = &offer.VolumeList{Complete: []offer.SlaveID{"s1", "s9"}}
+	w.pass(time.Minute)
+	require.Empty(t, w.waits)
+	require.Contains(t, w.problemCodes(), "volume-missing")
+}
