@@ -13,8 +13,8 @@ import (
 )
 
 // Delete destroys a volume, whose data go to the trash. For a Marathon app it destroys all volumes
-// of the instance, which restarts on empty ones. Any other volume must not be in use. A repeated
-// call fails with [client.ErrNotFound] if the first has done the work.
+// of the instance, which restarts on empty ones. Any other volume must not be in use ([ErrInUse]).
+// A repeated call fails with [client.ErrNotFound] if the first has done the work.
 //
 // Delete refuses a volume whose data a controller's object awaits. With Options.EndWait it ends that
 // wait instead, and the task starts on the volume as it is. Repeating such a call changes nothing.
@@ -33,6 +33,8 @@ func (c *call) deleteVolume(ctx context.Context, id string) error {
 		return refuse(ErrLost, "%v awaits its data; to start on it as it is, set Options.EndWait", v)
 	case v.Set != nil && v.Host.State != volumeapi.SlaveConnected && v.Host.State != volumeapi.SlaveGone:
 		return errAway(v)
+	case v.Set == nil && c.slaveSaysInUse(ctx, v):
+		return refuse(ErrInUse, "%v cannot be deleted while task %s uses it; stop that task first", v, v.Owner)
 	}
 	if err := c.confirm(ctx, v, 0, c.survey.Siblings(v)...); err != nil {
 		return err
@@ -42,6 +44,11 @@ func (c *call) deleteVolume(ctx context.Context, id string) error {
 		return c.deleteInstance(ctx, v)
 	}
 	return c.destroy(ctx, v)
+}
+
+// slaveSaysInUse is false without an answer. The masters then refuse to destroy a volume in use.
+func (c *call) slaveSaysInUse(ctx context.Context, v *volumeapi.Volume) bool {
+	return c.survey.Measure(ctx, v.Host, v) == nil && v.State == volumeapi.InUse
 }
 
 func (c *call) endWait(ctx context.Context, v *volumeapi.Volume) error {

@@ -324,6 +324,14 @@ func TestDelete_EitherEndsAWaitOrDestroys(t *testing.T) {
 	})
 }
 
+func TestDelete_RefusesAnObjectsVolumeInUseBeforeItAsks(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		id := startObject(c, false).ID
+		decline := func(volumes.Step) error { return errors.New("declined") }
+		require.ErrorIs(t, errorOf(c.Delete(t.Context(), id, volumes.Options{Confirm: decline})), volumes.ErrInUse)
+	})
+}
+
 func TestDelete_RefusesAnIDOnTwoSlaves(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
 		createVolume(c, ash, "shard")

@@ -30,6 +30,9 @@ func (c *volumeCall) advise(err error) error {
 		return fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, c.v.Slave)
 	case errors.Is(err, volumes.ErrLost) && c.cmd.Name() == "move":
 		return fmt.Errorf("%w: bring them back with meros volumes restore", err)
+	case errors.Is(err, volumes.ErrInUse) && c.cmd.Name() == "delete" && c.v.Object() != "":
+		kind, name, _ := strings.Cut(c.v.Object(), "/")
+		return fmt.Errorf("%w, by changing its object's spec. To destroy the object and all its volumes, run meros delete %s %s --wipe", err, kind, name)
 	case errors.Is(err, volumeapi.ErrNotMovable):
 		return fmt.Errorf("%w; meros volumes save and restore copy its data", err)
 	case errors.Is(err, volumeapi.ErrNoNewWork):

@@ -40,7 +40,7 @@ func deleteVolume(inv *volumeList, v *volumeapi.Volume, named string, args []str
 		return err
 	}
 	if c.options.EndWait {
-		c.notice("%v is used as it is", v)
+		c.notice("%v no longer awaits data; its task gets it empty, unless you have filled it", v)
 	} else {
 		c.notice("deleted %s", what)
 	}

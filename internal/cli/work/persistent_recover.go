@@ -109,8 +109,10 @@ func (inv *volumeList) chooseEntry(v *volumeapi.Volume, names []string) (*volume
 	if len(entries) == 0 { // its owner may have had another ID
 		entries = slices.DeleteFunc(all, func(e *volumeapi.Entry) bool { return e.Role != v.Role || inv.hasVolumes(e.Owner) })
 	}
-	if len(entries) == 0 {
-		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
+	if len(entries) == 0 && inv.TrashHidden {
+		return nil, fmt.Errorf("found no entry for %v; %s", v, trashIsHidden)
+	} else if len(entries) == 0 {
+		return nil, fmt.Errorf("found no entry for %v in the trash of the slaves that answer; to use a backup, run meros volumes restore %s FILE", v, v.ID)
 	}
 	inv.offerEntries(entries, v.ID)
 	if len(inv.TrashUnknown) > 0 {

@@ -80,3 +80,48 @@ func TestVolumes_AnObjectsAdviceWorks(t *testing.T) {
 	require.Contains(t, c.sh(1, "meros volumes ack store/other"), "does not exist")
 	c.sh(0, "meros delete store db --wipe")
 }
+
+// After the snapshot, the object is wiped and starts again on an empty volume. The printed advice
+// leads back to the original.
+func TestVolumes_AdviceLeadsPastAnEmptyReplacement(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t) // it waits 18 s for slaves
+	host := startCluster(t, 1, 1)
+	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
+	serveStores(t, meros.Config{Masters: []string{c.seeds}})
+	c.awaitOutput("NAME", "get", "store")
+	advised := func(pattern string) (command string) {
+		testenv.Eventually(t, "advice like "+pattern, func() bool {
+			command = regexp.MustCompile(pattern).FindString(c.said("status"))
+			return command != ""
+		})
+		return command
+	}
+
+	c.write("db.yaml", "kind: store\nname: db\nspec: {}")
+	c.sh(0, "meros apply db.yaml")
+	c.insert("original")
+	file, restored := filepath.Join(c.dir, "saved"), filepath.Join(c.dir, "restored")
+	c.save(file)
+	require.Contains(t, c.sh(1, "meros volumes delete store/db --dry-run"), "cannot be deleted while task")
+	original, _ := c.slip(regexp.MustCompile(`meros delete .* --wipe`).FindString(c.sh(1, "meros volumes delete store/db")))
+	c.sh(0, "meros apply db.yaml")
+	c.volume()
+
+	_, errs, code := runMeros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
+	require.Zero(t, code, errs)
+	c.masters[c.seeds].kill()
+	c.masters[c.seeds] = startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
+	c.resume()
+	require.Contains(t, c.sh(0, advised(`meros volumes --trash`)), original)
+	testenv.Eventually(t, "the replacement's task has ended", func() bool { return !strings.Contains(c.said("volumes"), "in-use") })
+	c.sh(0, advised(`meros volumes save \S+ FILE`))
+	c.slip(advised(`meros volumes delete \S+\.0`))
+	offered := c.sh(2, advised(`meros volumes recover \S+\.0`))
+	c.sh(0, regexp.MustCompile(`meros volumes recover \S+ `+original).FindString(offered))
+	c.awaitServing("original")
+
+	c.slip("meros delete store db --wipe")
+	require.Contains(t, c.sh(0, "meros apply --await-data db.yaml && meros volumes delete store/db"), "no longer awaits data")
+	c.sh(0, "meros delete store db --wipe")
+}
