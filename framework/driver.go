@@ -19,7 +19,7 @@ func (c privateCalls) Drive(ctx context.Context, master election.Peer) sessionca
 	c.s.core, c.s.loop, c.s.start = nil, nil, nil
 	c.s.link = &link{leader: master}
 	c.s.calls.driven = ctx
-	return driver{c.s}
+	return driver(c)
 }
 
 func (d driver) Describe() offer.Framework {

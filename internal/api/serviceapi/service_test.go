@@ -63,7 +63,7 @@ func TestDo_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		"cut body":   {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }, unknown, success},
 		"full store": {refuse(503, "store: the store is full"), "503", "503"},
 		"full by its code": {func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, `{"message":"in other words","reason":"REASON_LIMIT_REACHED"}`, 503)
+			http.Error(w, `{"message":"in other words","reason":"REASON_LIMIT_REACHED"}`, http.StatusServiceUnavailable)
 		}, "503", "503"},
 	} {
 		for once, want := range map[bool]string{true: c.once, false: c.repeatable} {
