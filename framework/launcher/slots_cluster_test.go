@@ -244,7 +244,7 @@ func (s *burstSite) breaches(once bool, exempt ...string) error {
 			all = append(all, fmt.Errorf("%s has run %d times", id, len(runs)))
 		}
 	}
-	return errors.Join(all[:min(len(all), 5)]...)
+	return errors.Join(all...)
 }
 
 // turns counts the calls that workers were given in slots.
