@@ -39,6 +39,7 @@ var storedKinds = map[string]map[string]string{
 	"chronos": {"j/": "job", "s/": "job", "r/": "job", "h/": "job"},
 	"controller/internal/controllercore": {
 		"object/": "object", "task/": "object", "template/": "object", "value/": "object", "event/": "object", "destroy/": "volume",
+		"loss/": "object", // goes with its object
 	},
 }
 
