@@ -258,6 +258,10 @@ func (x *oversight) updated(l *link, m *message.Update) {
 	switch st.State {
 	case offer.Unreachable, offer.Lost, offer.Gone, offer.GoneByOperator, offer.Dropped:
 		x.lost[key] = w.ns
+	case offer.Finished, offer.Failed, offer.Killed:
+		if !st.UUID.IsZero() { // the slave's own report of the end can overtake the commit that marks it
+			x.lost[key] = w.ns
+		}
 	}
 	if st.Reason == offer.ReasonInvalidOffers && x.sound[key] { // R2: an offer stands until it is rescinded
 		w.violate("R2", "%s drops %s, whose offers were outstanding and not rescinded", x.r.m.id, key)
