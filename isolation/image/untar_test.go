@@ -9,7 +9,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -25,7 +24,7 @@ func TestLayer_OfZerosIsBoundedByTheDiskAlone(t *testing.T) {
 		s := newStore(t, limit)
 		_, err = s.Get(t.Context(), "c", ref)
 		require.ErrorContains(t, err, `entry "zeros": more than 1048576 bytes when unpacked`)
-		require.ErrorAs(t, err, new(unpack.TooLargeError))
+		require.ErrorContains(t, err, sizeAdvice)
 		clean(t, s)
 	}
 }
