@@ -240,9 +240,8 @@ func (s *Server) answerCluster(ctx context.Context, reply *dns.Msg, asked dns.Qu
 		found = &service{Endpoints: slices.Concat(found.Endpoints, found.unavailable)}
 		q.service = peersLabel + q.service // for the targets of SRV records
 	}
-	hosts := found.hosts()
 	switch {
-	case q.host.IsValid() && !slices.Contains(hosts, q.host):
+	case q.host.IsValid() && !found.runsOn(q.host):
 		return dns.RcodeNameError
 	case asked.Qtype == dns.TypeSRV && !q.host.IsValid():
 		addSRV(reply, asked.Name, q, found)
@@ -250,7 +249,7 @@ func (s *Server) answerCluster(ctx context.Context, reply *dns.Msg, asked dns.Qu
 	case q.host.IsValid():
 		reply.Answer = append(reply.Answer, recordA(asked.Name, q.host, endpointTTL))
 	case !local || q.peers: // a virtual IP is of no use on another host, and leads to available instances
-		for _, ip := range hosts {
+		for _, ip := range found.hosts() {
 			reply.Answer = append(reply.Answer, recordA(asked.Name, ip, endpointTTL))
 		}
 	case !found.IP.IsValid():
@@ -267,6 +266,13 @@ func (s *Server) isParent(name string) bool {
 	served := s.served
 	s.mu.Unlock()
 	return served.isParent(name)
+}
+
+// runsOn must be cheap, because a load balancer asks it for each instance, every second. An IPv4
+// address has only one spelling that parses.
+func (s *service) runsOn(host netip.Addr) bool {
+	ip := host.String()
+	return slices.ContainsFunc(s.Endpoints, func(e offer.Endpoint) bool { return e.IP == ip })
 }
 
 // hosts returns the IPv4 addresses of the slaves that run an available instance.

@@ -72,6 +72,20 @@ func TestDNS_SizeOfUDPAnswers(t *testing.T) {
 	}
 }
 
+// HAProxy asks for the target of every SRV record, every second.
+func TestDNS_TargetsOfLargeServicesCostNoMore(t *testing.T) {
+	query := new(dns.Msg).SetQuestion("ip-127-100-100-100.db.shop.meros.", dns.TypeA)
+	allocations := func(instances int) float64 {
+		s := serveInstances(t, instances)
+		return testing.AllocsPerRun(100, func() {
+			require.Len(t, s.answer(t.Context(), query, netip.MustParseAddr("127.0.0.1"), "tcp").Answer, 1)
+		})
+	}
+
+	few := allocations(1)
+	require.LessOrEqual(t, allocations(500), few+2)
+}
+
 // HAProxy runs with the manual's settings, for each row of the manual's table.
 func TestDNS_HAProxyUsesAllInstances(t *testing.T) {
 	testenv.Programs(t, "haproxy")
