@@ -104,8 +104,8 @@ func (c *call) findToHold(id string) (*volumeapi.Volume, error) {
 		return nil, err
 	}
 	if frameworknames.AppOfVolume(id) != "" && v.State != volumeapi.Orphaned {
-		return nil, fmt.Errorf("%v is an app's, but no Marathon named %q lists it for you; correct Config.Marathon, or set Options.AllowUnheld",
-			v, c.client.cfg.Marathon)
+		return nil, fmt.Errorf("%v is an app's, but no Marathon named %q lists it for you%w",
+			v, c.client.cfg.Marathon, volumeapi.Remedy("; correct Config.Marathon, or set Options.AllowUnheld", ""))
 	}
 	return v, nil
 }

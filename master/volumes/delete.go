@@ -30,7 +30,7 @@ func (c *call) deleteVolume(ctx context.Context, id string) error {
 	case c.options.EndWait:
 		return c.endWait(ctx, v)
 	case v.AwaitedByObject():
-		return refuse(ErrLost, "%v awaits its data; to start on it as it is, set Options.EndWait", v)
+		return refuse(ErrLost, "%v awaits its data; to start on it as it is, %w", v, volumeapi.Remedy("set Options.EndWait", "run the command again"))
 	case v.Set != nil && v.Host.State != volumeapi.SlaveConnected && v.Host.State != volumeapi.SlaveGone:
 		return errAway(v)
 	case v.Set == nil && c.slaveSaysInUse(ctx, v):

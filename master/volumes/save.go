@@ -50,7 +50,8 @@ func (c *call) saveVolume(ctx context.Context, id string, write func(io.Reader) 
 		return err
 	}
 	if v.State == volumeapi.InUse && !c.options.Stop && !c.options.AllowInUse {
-		return refuse(ErrInUse, "%v is in use, so its files may not fit together; set Options.Stop or Options.AllowInUse", v)
+		return refuse(ErrInUse, "%v is in use, so its files may not fit together; %w", v, volumeapi.Remedy("set Options.Stop or Options.AllowInUse",
+			"add --stop to stop its instance during the save, or --live to copy them all the same"))
 	}
 
 	c.warnOfAttributeLoss(ctx, v.Host)

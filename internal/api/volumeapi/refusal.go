@@ -2,6 +2,7 @@ package volumeapi
 
 import (
 	"errors"
+	"strings"
 )
 
 // The causes of errors that only the command tells apart, to add its advice. Package volumes exports
@@ -26,3 +27,20 @@ type marked struct {
 }
 
 func (e marked) Unwrap() []error { return []error{e.cause, e.error} }
+
+// Remedy returns the advice that ends an error, to be wrapped by it. It reads as inLibrary, which may
+// name fields, until InFlagTerms puts inCommand in its place.
+func Remedy(inLibrary, inCommand string) error { return remedy{inLibrary, inCommand} }
+
+type remedy struct{ inLibrary, inCommand string }
+
+func (r remedy) Error() string { return r.inLibrary }
+
+// InFlagTerms words an error's Remedy for the command.
+func InFlagTerms(err error) error {
+	r, ok := errors.AsType[remedy](err)
+	if !ok {
+		return err
+	}
+	return Mark(errors.New(strings.Replace(err.Error(), r.inLibrary, r.inCommand, 1)), err)
+}

@@ -18,7 +18,7 @@ func (c *volumeCall) advise(err error) error {
 	if err == nil {
 		return nil
 	}
-	err = withRoomAdvice(inVolumeFlagTerms(err), c.v.Role)
+	err = withRoomAdvice(volumeapi.InFlagTerms(err), c.v.Role)
 
 	refusal, _ := errors.AsType[*client.Error](err)
 	finishInDoubt := refusal != nil && refusal.Status == http.StatusGatewayTimeout && !errors.Is(err, volumeapi.ErrUploadInDoubt)
@@ -49,20 +49,6 @@ func (c *volumeCall) advise(err error) error {
 	return err
 }
 
-// inVolumeFlagTerms names flags in the place of the library's fields.
-func inVolumeFlagTerms(err error) error {
-	text := strings.NewReplacer(
-		"set Options.AllowReclaimable", "add --reclaimable",
-		"set Options.AllowAttributeLoss", "add --allow-attribute-loss",
-		"set Options.Stop or Options.AllowInUse", "add --stop to stop its instance during the save, or --live to copy them all the same",
-		"Config.MarathonAddress", "--marathon",
-		"; correct Config.Marathon, or set Options.AllowUnheld", "",
-		"set Options.EndWait", "run the command again",
-		"repeat the call", "run the command again",
-	).Replace(err.Error())
-	return volumeapi.Mark(errors.New(text), err)
-}
-
 // withRoomAdvice is for a new volume that waits for tasks which a new time limit would not end.
 func withRoomAdvice(err error, role string) error {
 	if !errors.Is(err, volumes.ErrNoRoom) || !phrase.BehindTasks.In(err.Error()) {
@@ -76,7 +62,7 @@ func withRoomAdvice(err error, role string) error {
 func (s *restSession) explainSilentMarathon(err error, address string) error {
 	if address == "" {
 		api := &restAPI{name: marathonName, flag: marathonName}
-		return api.explainUnreachable(inVolumeFlagTerms(err))
+		return api.explainUnreachable(volumeapi.InFlagTerms(err))
 	}
 	if _, badFlag := s.open(marathonName, address); badFlag != nil {
 		return fmt.Errorf("ask Marathon for its volumes: %w", badFlag)

@@ -49,8 +49,6 @@ var toleratedMatches = map[string][]string{
 	"internal/cli/server/dev_isolation.go": {"tasks are isolated by", "the URI fetcher runs with reduced confinement",
 		"tasks on this slave cannot reach services by name",
 		"hiding the user's files from tasks; --show-path or Namespace.Shown shows a path"},
-	"internal/cli/work/persistent_advice.go": {"set Options.AllowReclaimable", "set Options.AllowAttributeLoss", "set Options.EndWait",
-		"set Options.Stop or Options.AllowInUse", "; correct Config.Marathon, or set Options.AllowUnheld", "repeat the call"},
 }
 
 var (
