@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,14 +10,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/host/cgrouptree"
-)
-
-// The messages in which a starting slave reports its isolation.
-const (
-	isolatorsMessage = "tasks are isolated by"
-	fetcherMessage   = "the URI fetcher runs with reduced confinement"
-	discoveryMessage = "tasks on this slave cannot reach services by name"
-	hiddenMessage    = "hiding the user's files from tasks; --show-path or Namespace.Shown shows a path"
+	"github.com/meros-project/meros/internal/host/services"
 )
 
 // maxBannerPaths bounds the hidden paths that the banner names.
@@ -34,6 +28,22 @@ type isolationReport struct {
 // isolation to the debug level. They are long, and the banner sums them up.
 func (r *isolationReport) capture(log *slog.Logger) *slog.Logger {
 	return slog.New(isolationHandler{log.Handler(), r})
+}
+
+// absorb takes the first attribute of a log record, and reports whether the banner covers the record.
+func (r *isolationReport) absorb(first slog.Attr) bool {
+	switch first.Key {
+	case "isolators":
+		r.isolators = strings.Split(first.Value.String(), ",")
+	case "hidden":
+		r.hidden = strings.Split(first.Value.String(), ",")
+	case "missing":
+		r.unconfinedFetcher = true
+	default: // the banner says that names need root, but not why root may lack them
+		err, isError := first.Value.Any().(error)
+		return isError && os.Geteuid() != 0 && errors.Is(err, services.Supported())
+	}
+	return true
 }
 
 // banner returns the banner's lines about isolation.
@@ -88,36 +98,17 @@ func (h isolationHandler) Enabled(ctx context.Context, level slog.Level) bool {
 }
 
 func (h isolationHandler) Handle(ctx context.Context, record slog.Record) error {
-	switch record.Message {
-	case isolatorsMessage:
-		record.Level = slog.LevelDebug
-		h.report.isolators = listAttr(record, "isolators")
-	case hiddenMessage:
-		record.Level = slog.LevelDebug
-		h.report.hidden = listAttr(record, "hidden")
-	case fetcherMessage:
-		record.Level = slog.LevelDebug
-		h.report.unconfinedFetcher = true
-	case discoveryMessage:
-		if os.Geteuid() != 0 { // the banner gives this reason, but not those that root can meet
+	for first := range record.Attrs {
+		if h.report.absorb(first) {
 			record.Level = slog.LevelDebug
 		}
+		break
 	}
 
 	if !h.next.Enabled(ctx, record.Level) {
 		return nil
 	}
 	return h.next.Handle(ctx, record)
-}
-
-// listAttr returns the items of a record's comma-separated attribute.
-func listAttr(record slog.Record, key string) []string {
-	for attr := range record.Attrs {
-		if attr.Key == key {
-			return strings.Split(attr.Value.String(), ",")
-		}
-	}
-	return nil
 }
 
 func (h isolationHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -18,7 +18,7 @@ func TestIsolationReport_MovesHiddenPathsToTheBanner(t *testing.T) {
 		var logged strings.Builder
 		assert.NotContains(t, report.banner(), "hidden")
 
-		report.capture(slog.New(slog.NewTextHandler(&logged, nil))).Info(hiddenMessage, "hidden", paths)
+		report.capture(slog.New(slog.NewTextHandler(&logged, nil))).Info("any words", "hidden", paths)
 		assert.Empty(t, logged.String())
 		assert.Contains(t, report.banner(), want)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/storage/datadir"
+	"github.com/meros-project/meros/master/client"
 )
 
 // WantsVoteFile is in a master's work directory from a refill until the master has its vote back,
@@ -86,7 +87,7 @@ func (f *masterNodeFlags) replaceMember(ctx context.Context, self election.Peer,
 	marker := filepath.Join(f.workDir, WantsVoteFile)
 	_, err = os.Stat(marker)
 	resumed := err == nil
-	switch i := slices.IndexFunc(members, func(m MemberRow) bool { return m.Address == self.Address }); {
+	switch i := slices.IndexFunc(members, func(m client.Master) bool { return m.Address == self.Address }); {
 	case i >= 0:
 		old := members[i]
 		if id, err := election.ReadIdentity(f.workDir); err == nil && id.Node != old.ID && !resumed && old.Voter {

@@ -18,10 +18,12 @@ import (
 
 func deviceOf(name string) string { return "ms-" + name }
 
+var errNeedsRoot = errors.New("service discovery needs root")
+
 // Supported says why this host cannot serve names, or returns nil.
 func Supported() error {
 	if os.Geteuid() != 0 {
-		return errors.New("service discovery needs root")
+		return errNeedsRoot
 	}
 	if _, err := exec.LookPath("nft"); err != nil {
 		return fmt.Errorf("service discovery needs the program nft (nftables): %w", err)

@@ -44,11 +44,7 @@ var toleratedMatches = map[string][]string{
 	"framework/launcher/http_spec.go":         {"; use Task.Health"},
 	"framework/task/errors.go":                {"task: call "},
 	"internal/api/problemlist/problemlist.go": {"`meros apply FILE`"},
-	"internal/cli/server/members.go":          {", does not answer"},
 	"internal/proto/transport/addresses.go":   {"transport: dial "},
-	"internal/cli/server/dev_isolation.go": {"tasks are isolated by", "the URI fetcher runs with reduced confinement",
-		"tasks on this slave cannot reach services by name",
-		"hiding the user's files from tasks; --show-path or Namespace.Shown shows a path"},
 }
 
 var (
