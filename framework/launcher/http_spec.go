@@ -89,12 +89,15 @@ func (a *api) validateJob(t *Task) error {
 		text = refusal.Message // the caller adds the reason
 	}
 	field, rest, _ := strings.Cut(strings.TrimPrefix(text, "launcher: "), " ")
-	return fmt.Errorf("%s %s", strings.ToLower(specFields.Replace(field)), strings.TrimSuffix(rest, "; use Task.Health"))
+	return fmt.Errorf("%s %s", strings.ToLower(specFields.Replace(field)), rest)
 }
 
 func setCommand(t *offer.Task, s *job.Spec) error {
 	if s.Input != nil || s.Warm {
 		return errors.New("input and warm are for a function, not for a command")
+	}
+	if s.Heartbeat > 0 { // ValidateTask would advise a field that a job.Spec lacks
+		return fmt.Errorf("heartbeat %v: %s", time.Duration(s.Heartbeat), launchercore.NeedsFunction)
 	}
 	if strings.Contains(s.Command, "\x00") {
 		return fmt.Errorf("command %.80q: has a NUL byte (allowed: every other byte)", s.Command)

@@ -74,6 +74,9 @@ func QueueFieldOfTask(t *core.Task) string {
 	return ""
 }
 
+// NeedsFunction says why a command cannot have a heartbeat.
+const NeedsFunction = "must be 0 for a task that is no function"
+
 func validateQueueFields(t *core.Task, path string) error {
 	switch {
 	case t.Start.Year() > 2200:
@@ -83,7 +86,7 @@ func validateQueueFields(t *core.Task, path string) error {
 	case t.Deadline < 0 || t.Deadline > maxTime:
 		return invalidField(path+".Deadline", t.Deadline, "must be from 0 to a year, 0 for none")
 	case t.Heartbeat > 0 && functionOf(t) == "":
-		return invalidField(path+".Heartbeat", t.Heartbeat, "must be 0 for a task that is no function; use Task.Health")
+		return invalidField(path+".Heartbeat", t.Heartbeat, NeedsFunction+"; use Task.Health")
 	}
 	if err := envelope.ValidateHeaders(t.Headers); err != nil {
 		return invalidField(path+".Headers", "are too large", err.Error())

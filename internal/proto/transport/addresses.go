@@ -276,7 +276,10 @@ func (a *AddressDetector) reason(addr string, err error) string {
 	if addr == "" {
 		return err.Error()
 	}
-	why := addr + ": " + strings.TrimPrefix(err.Error(), "transport: dial "+addr+": ")
+	if failed, ok := err.(dialError); ok { // it would repeat the address
+		err = failed.cause
+	}
+	why := addr + ": " + err.Error()
 	switch {
 	case !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
 	case a.dialer.TLS == nil:

@@ -82,7 +82,7 @@ func TestAComplaintIsMadeOnceForAReasonThatOnlyHasAnotherPort(t *testing.T) {
 
 func TestAMasterThatHangsUpMaySpeakTLSOrPlainText(t *testing.T) {
 	plain, secure := &AddressDetector{}, &AddressDetector{dialer: Dialer{TLS: &tls.Config{}}}
-	require.Equal(t, "m:1: EOF (it closed the plain-text connection: perhaps it requires TLS)", plain.reason("m:1", fmt.Errorf("transport: dial m:1: %w", io.EOF)))
+	require.Equal(t, "m:1: EOF (it closed the plain-text connection: perhaps it requires TLS)", plain.reason("m:1", dialError{"m:1", io.EOF}))
 	require.Contains(t, secure.reason("m:1", io.EOF), "perhaps it speaks plain text")
 	require.Equal(t, "m:1: no answer", plain.reason("m:1", errors.New("no answer")))
 }

@@ -103,7 +103,7 @@ func (d Dialer) Dial(ctx context.Context, addr string, p Protocol) (net.Conn, er
 		c, err = d.open(ctx, addr, p)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("transport: dial %s: %w", addr, err)
+		return nil, dialError{addr, err}
 	}
 	return c, nil
 }
@@ -128,6 +128,14 @@ func (d Dialer) open(ctx context.Context, addr string, p Protocol) (net.Conn, er
 	}
 	return c, nil
 }
+
+type dialError struct {
+	addr  string
+	cause error
+}
+
+func (e dialError) Error() string { return fmt.Sprintf("transport: dial %s: %v", e.addr, e.cause) }
+func (e dialError) Unwrap() error { return e.cause }
 
 // A handshakeError is the failure of a dial that has reached the peer's port.
 type handshakeError struct{ error }

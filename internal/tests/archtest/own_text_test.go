@@ -41,10 +41,8 @@ var toleratedMatches = map[string][]string{
 	"internal/proto/wire/task.go":        {"this task "},
 
 	// Our own text, where a miss changes only how something is shown. Do not add to these.
-	"framework/launcher/http_spec.go":         {"; use Task.Health"},
 	"framework/task/errors.go":                {"task: call "},
 	"internal/api/problemlist/problemlist.go": {"`meros apply FILE`"},
-	"internal/proto/transport/addresses.go":   {"transport: dial "},
 }
 
 var (

@@ -78,6 +78,7 @@ func TestHTTP(t *testing.T) {
 		admin GET /v1/jobs/bad_1 => 404 no such task
 		admin POST /v1/jobs {"jobs":[{"id":"x","comand":"true"}]} => 400 comand
 		admin POST /v1/jobs {"jobs":[{"id":"x"}]} => 400 exactly one of function and command
+		admin POST /v1/jobs {"jobs":[{"id":"x","command":"true","heartbeat":"5s"}]} => 400 heartbeat 5s: must be 0 for a task that is no function (REASON
 		admin POST /v1/jobs {"jobs":[{"id":"x","command":"true","timeout":"5"}]} => 400 with a unit
 		admin POST /v1/jobs {"jobs":[{"id":"f","function":"f","input":{"b":12345678901234567890,"a":"<"},"start":"2100-01-01T00:00:00Z"}]} => 200
 		admin POST /v1/jobs {"jobs":[{"id":"f","function":"f","input":{"a": "<", "b": 12345678901234567890}}]} => 200
