@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -57,7 +56,11 @@ type Error struct {
 
 // Error implements error.
 func (e *Error) Error() string {
-	return fmt.Sprintf("task: call %q of %s: %s", e.ID, e.Function, e.Text)
+	return callError(e.ID, e.Function, errors.New(e.Text)).Error()
+}
+
+func callError(id, function string, err error) error {
+	return fmt.Errorf("%s%q of %s: %w", phrase.FailedCall, id, function, err)
 }
 
 // Unwrap returns one of this package's causes, or nil.
@@ -117,8 +120,8 @@ func errorf(kind, format string, args ...any) error {
 // reportOf describes a function's error. Its outermost mark counts.
 func reportOf(err error) *envelope.Report {
 	r := failf(envelope.Error, "%v", err)
-	if e, ok := err.(*Error); ok && strings.HasPrefix(e.Text, "task: call "+strings.TrimSuffix(strconv.Quote(e.ID), `"`)+":") {
-		r.Text = e.Text // it names a descendant, whose ID has those of all its ancestors
+	if e, ok := err.(*Error); ok && phrase.FailedDescendant(e.ID).Begins(e.Text) {
+		r.Text = e.Text // the ID in it has those of all ancestors
 	}
 	if s, ok := errors.AsType[*steered](err); ok {
 		r.Kind, r.Permanent, r.After = s.kind, s.permanent, s.after

@@ -19,8 +19,32 @@ const (
 	VolumesHeld   fixed = "another command" // that Marathon's begins with a capital
 	SplitRequest  fixed = ": split it into smaller requests."
 	TopLevel      fixed = "the top level "
+	ListHas       fixed = "has " // so many apps or bytes
 	ObjectDeleted fixed = "that object was deleted"
 )
+
+// HasGeneration begins the refusal of a change that expects another generation. Release 14 reads it.
+func HasGeneration(n int64) fixed { return fixed("has generation " + strconv.FormatInt(n, 10) + ",") }
+
+// CorrectSpec is all that sets the problem of a failing deletion apart. Release 14 reads it.
+const CorrectSpec fixed = "correct the spec in it, and run `meros apply FILE`"
+
+// ParkedFor begins the Why of a call that is parked for an envelope.ParkCause. Release 14 reads it.
+func ParkedFor[Cause ~string](cause Cause) fixed {
+	switch cause {
+	case "field":
+		return "is parked until a build has all of its fields"
+	case "input":
+		return "is parked until a retry gives its failing step the new input"
+	case "result":
+		return "has already run, and is parked because its result cannot be stored"
+	case "signal":
+		return "is parked because a signal does not decode"
+	case "unstable":
+		return "is parked because the same build has taken another path"
+	}
+	return "is parked until another build can continue it"
+}
 
 // WrongPrincipal selects the advice for a refused framework. It must outlive release 14: programs
 // expect ReasonForbidden for this refusal, as for a denial by the access policy.

@@ -1,5 +1,7 @@
 package phrase
 
+import "strconv"
+
 // Stored messages have these phrases, so they are a part of the stored formats.
 const (
 	// Stderr precedes the output of an executor that failed to start. Histories, jobs and problems keep
@@ -16,7 +18,15 @@ const (
 	Parked fixed = "parked: "
 	// ForDemand begins the reason for which a pool has added a machine.
 	ForDemand fixed = "for demand "
+	// FailedCall begins the error of a call, which histories keep. The quoted ID follows.
+	FailedCall fixed = "task: call "
 )
+
+// FailedDescendant begins the error of each descendant of a call, since its ID extends the call's.
+func FailedDescendant(id string) fixed {
+	quoted := strconv.Quote(id)
+	return FailedCall + fixed(quoted[:len(quoted)-1]) + ":"
+}
 
 // WithoutStderr returns a status message for a caller who may not read the task's output.
 func WithoutStderr(message string) string {

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
@@ -140,24 +141,21 @@ func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 		target += " --launcher " + cmdutil.ShellWord(name)
 	}
 
-	parkedFor := func(cause envelope.ParkCause) bool {
-		return j.Reason == job.ReasonParked && strings.HasPrefix(j.Why, cause.Why())
-	}
 	switch {
-	case parkedFor(envelope.ParkedForResult):
+	case phrase.ParkedFor(envelope.ParkedForResult).Begins(j.Why):
 		rows = [][]string{{"Way on:", "remove the cause, and if the step may run a second time, run: meros batch retry " + target}}
-	case parkedFor(envelope.ParkedForInput):
+	case phrase.ParkedFor(envelope.ParkedForInput).Begins(j.Why):
 		rows = [][]string{
 			{"Way on:", "to give the step its new input, run: meros batch retry " + target},
 			{"Or:", "to keep its stored input, run: meros batch skip " + target},
 		}
-	case parkedFor(envelope.ParkedForField):
+	case phrase.ParkedFor(envelope.ParkedForField).Begins(j.Why):
 		rows = [][]string{
 			{"Way on:", "deploy a build that has the field, and the call goes on by itself"},
 			{"Or:", "to drop the field's value, run: meros batch skip " + target},
 			{"Or:", "to drop it from all calls of the function, run the command that meros status shows"},
 		}
-	case parkedFor(envelope.ParkedForSignal):
+	case phrase.ParkedFor(envelope.ParkedForSignal).Begins(j.Why):
 		rows = [][]string{
 			{"Way on:", "deploy code that can read the signal, and the call goes on by itself"},
 			{"Or:", "to drop the signal, run: meros batch skip " + target},
@@ -172,7 +170,7 @@ func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 			{"Or:", "if the cause is a changed input or unreached history, run: meros batch skip " + target},
 			{"Caution:", "after a skip, a renamed step runs again, and an error that the code returns starts the clean-ups"},
 		}
-		if parkedFor(envelope.ParkedUnstable) {
+		if phrase.ParkedFor(envelope.ParkedUnstable).Begins(j.Why) {
 			rows[0][1] = envelope.UnstableAdvice
 		}
 		if j.Parent == "" { // a cancelled step could fail its workflow, whose clean-ups would run

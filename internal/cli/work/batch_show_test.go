@@ -43,7 +43,7 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 		for cause, want := range map[envelope.ParkCause]string{envelope.ParkedForInput: "run: meros batch retry o-1 --launcher orders\n",
 			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines",
 			envelope.ParkedForSignal: "to drop the signal, run: meros batch skip o-1 --launcher orders\n"} {
-			out := show(job.Job{ID: "o-1", State: job.BackingOff, Reason: job.ReasonParked, Why: cause.Why() + ": details"})
+			out := show(job.Job{ID: "o-1", State: job.BackingOff, Reason: job.ReasonParked, Why: phrase.ParkedFor(cause).String() + ": details"})
 			require.Contains(t, out, want)
 			require.NotContains(t, out, "roll back")
 		}

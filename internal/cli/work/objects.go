@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/wording"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
@@ -245,7 +246,7 @@ func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) err
 		progress.Say(id, "", fmt.Sprintf("%s; tasks left: %d", o.Summary(), o.TaskCount))
 		if o.Error != "" {
 			progress.Say(id, "advice", "if its clean-up fails because of the spec, save the output of `meros get "+kind+" "+name+" --json` as FILE, "+
-				"correct the spec in it, and run `meros apply FILE`")
+				phrase.CorrectSpec.String())
 		}
 		return false, nil
 	})

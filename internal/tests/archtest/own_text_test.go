@@ -24,9 +24,9 @@ const phrases = "internal/base/phrase"
 // notProduct are the directories whose code may read messages as a user does.
 var notProduct = []string{"examples", "internal/bench", "internal/sim", "internal/tests", "internal/testutil"}
 
-// toleratedMatches lists by file the searches that the check finds and lets pass.
+// toleratedMatches lists by file the searches that the check finds and lets pass. They are for other
+// programs' text, or for names and formats that happen to have a space.
 var toleratedMatches = map[string][]string{
-	// Other programs' text, or names and formats that happen to have a space.
 	"framework/clustertest/panics.go":    {"an HTTP handler panicked"}, // a log record's name, in a shared constant
 	"deploy/cloud-init/cloudinit.go":     {"/meros slave "},
 	"election/raft/start.go":             {"not found"},
@@ -39,10 +39,6 @@ var toleratedMatches = map[string][]string{
 	"internal/host/firewall/firewall.go": {"ct status dnat "},
 	"internal/host/services/rules.go":    {" iif lo"},
 	"internal/proto/wire/task.go":        {"this task "},
-
-	// Our own text, where a miss changes only how something is shown. Do not add to these.
-	"framework/task/errors.go":                {"task: call "},
-	"internal/api/problemlist/problemlist.go": {"`meros apply FILE`"},
 }
 
 var (

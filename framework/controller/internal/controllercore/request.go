@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -323,7 +324,7 @@ func (c *Core) checkApply(o *object, q *Request) *offer.Refusal {
 				"If your file has both, use a newer `meros`: older ones do not send both.",
 			beingDeleted, c.correctionAdvice(o))
 	case q.Generation != nil && *q.Generation != o.Generation:
-		return c.refusal(offer.ReasonConditionFailed, o.name, "has generation %d, not %d", o.Generation, *q.Generation)
+		return c.refusal(offer.ReasonConditionFailed, o.name, "%s not %d", phrase.HasGeneration(o.Generation), *q.Generation)
 	case q.ForFinalize && !o.Deleting:
 		return c.refusal(offer.ReasonConditionFailed, o.name, `is not being deleted (allowed: "deleting" only while Finalize fails)`)
 	}
@@ -337,7 +338,7 @@ func (c *Core) finalizeFails(o *object) bool {
 
 func (c *Core) correctionAdvice(o *object) string {
 	return "If the spec is the cause, save the output of `meros get " + c.cfg.Kind + " " + o.name + " --json` as FILE, " +
-		"correct the spec in it, and run `meros apply FILE`."
+		phrase.CorrectSpec.String() + "."
 }
 
 // writersAfter returns Owner and Editor once a caller has written the spec. The program changes

@@ -156,7 +156,7 @@ func (c *Core) putApps(h *change) *spec.Error {
 		return &spec.Error{Status: 400, Message: "Invalid JSON", Details: []spec.Problem{{Path: cmp.Or(bad.Path, "/"), Errors: []string{bad.Message}}}}
 	}
 	if len(all) > c.cfg.MaxApps {
-		return spec.Invalid("/", "has %d apps, must have at most %d", len(all), c.cfg.MaxApps)
+		return spec.Invalid("/", "%s%d apps, must have at most %d", phrase.ListHas, len(all), c.cfg.MaxApps)
 	}
 	ids, err := idsOf(all)
 	if err != nil {
