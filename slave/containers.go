@@ -131,13 +131,7 @@ func (s *Slave) environment(e *slavecore.Start, sandbox string) []offer.Variable
 		if e.Framework.NoCheckpoint {
 			checkpoint = "0"
 		}
-		grace := x.ShutdownGrace
-		if grace == 0 {
-			grace = s.cfg.ExecutorShutdownGrace
-		}
-		if grace == 0 {
-			grace = 5 * time.Second
-		}
+		grace := cmp.Or(x.ShutdownGrace, s.cfg.ExecutorShutdownGrace, 5*time.Second)
 		env = append(env,
 			offer.Variable{Name: "MESOS_EXECUTOR_ID", Value: string(x.ID)},
 			offer.Variable{Name: "MESOS_CHECKPOINT", Value: checkpoint},

@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -121,9 +122,7 @@ func (s *Slave) serveAPI(ctx context.Context, ln net.Listener, api http.Handler)
 	if s.secureListener() {
 		cfg := s.cfg.TLS.Clone()
 		cfg.NextProtos = []string{"h2", "http/1.1"}
-		if cfg.MinVersion == 0 {
-			cfg.MinVersion = tls.VersionTLS12
-		}
+		cfg.MinVersion = cmp.Or(cfg.MinVersion, tls.VersionTLS12)
 		if ca.Of(cfg) != nil { // a token will do
 			cfg.ClientAuth = tls.VerifyClientCertIfGiven
 		}

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -66,15 +67,9 @@ func (c Config) withDefaults() Config {
 	if c.Name == "" {
 		c.Name = newName()
 	}
-	if c.Bind == "" {
-		c.Bind = "127.0.0.1:7946"
-	}
-	if c.Cluster == "" {
-		c.Cluster = "meros"
-	}
-	if c.Forget == 0 {
-		c.Forget = time.Hour
-	}
+	c.Bind = cmp.Or(c.Bind, "127.0.0.1:7946")
+	c.Cluster = cmp.Or(c.Cluster, "meros")
+	c.Forget = cmp.Or(c.Forget, time.Hour)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

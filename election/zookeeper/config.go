@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -68,18 +69,10 @@ func (c Config) hasCertificate() bool {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Cluster == "" {
-		c.Cluster = "meros"
-	}
-	if c.SessionTimeout == 0 {
-		c.SessionTimeout = 10 * time.Second
-	}
-	if c.SnapshotEvery == 0 {
-		c.SnapshotEvery = 1 << 15 // the names of so many fit one answer of a server
-	}
-	if c.MaxSnapshot == 0 {
-		c.MaxSnapshot = 2 << 30
-	}
+	c.Cluster = cmp.Or(c.Cluster, "meros")
+	c.SessionTimeout = cmp.Or(c.SessionTimeout, 10*time.Second)
+	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, 1<<15) // the names of so many fit one answer of a server
+	c.MaxSnapshot = cmp.Or(c.MaxSnapshot, 2<<30)
 	return c
 }
 

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -56,9 +57,7 @@ func NewDetector(cfg DetectorConfig) (*Detector, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.SessionTimeout == 0 {
-		cfg.SessionTimeout = 10 * time.Second
-	}
+	cfg.SessionTimeout = cmp.Or(cfg.SessionTimeout, 10*time.Second)
 	if cfg.SessionTimeout < minSession || cfg.SessionTimeout > maxSession {
 		return nil, fmt.Errorf("zookeeper: DetectorConfig.SessionTimeout is %v, allowed is %v to %v", cfg.SessionTimeout, minSession, maxSession)
 	}

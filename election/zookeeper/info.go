@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -81,16 +82,8 @@ func unpackInfo(data []byte) (election.Peer, error) {
 	if err := json.Unmarshal(data, &info); err != nil {
 		return election.Peer{}, err
 	}
-	host, port := info.Address.Hostname, info.Address.Port
-	if host == "" {
-		host = info.Address.IP
-	}
-	if host == "" {
-		host = info.Hostname
-	}
-	if port == 0 {
-		port = info.Port
-	}
+	host := cmp.Or(info.Address.Hostname, info.Address.IP, info.Hostname)
+	port := cmp.Or(info.Address.Port, info.Port)
 	if host == "" && info.IP != 0 {
 		var b [4]byte
 		binary.LittleEndian.PutUint32(b[:], info.IP)

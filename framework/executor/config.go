@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -84,12 +85,8 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.RecoveryTimeout == 0 {
-		c.RecoveryTimeout = 15 * time.Minute
-	}
-	if c.ShutdownGrace == 0 {
-		c.ShutdownGrace = 5 * time.Second
-	}
+	c.RecoveryTimeout = cmp.Or(c.RecoveryTimeout, 15*time.Minute)
+	c.ShutdownGrace = cmp.Or(c.ShutdownGrace, 5*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -144,9 +145,7 @@ func (c *call) queue(path string) *spec.Error {
 		if item.Summary = summary(&considered); examples {
 			item.Unused = showUnused(considered.Examples)
 		}
-		if item.Role == "" {
-			item.Role = "*"
-		}
+		item.Role = cmp.Or(item.Role, "*")
 		if q.App.Pod != nil {
 			item.App, item.Pod = nil, q.App.Pod
 		}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,12 +117,8 @@ func New(cfg Config) (*Marathon, error) {
 	if cfg.Framework.Hostname == "" {
 		cfg.Framework.Hostname, _, _ = net.SplitHostPort(cfg.Address)
 	}
-	if cfg.Framework.Capabilities == 0 {
-		cfg.Framework.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
-	}
-	if cfg.MaxListeners == 0 {
-		cfg.MaxListeners = 100
-	}
+	cfg.Framework.Capabilities = cmp.Or(cfg.Framework.Capabilities, offer.PartitionAware|offer.KillingState|offer.GPUResources)
+	cfg.MaxListeners = cmp.Or(cfg.MaxListeners, 100)
 	cfg.Framework.Labels = append(cfg.Framework.Labels, serviceapi.SchedulerLabel(frameworknames.Marathon))
 	cfg.Framework.OptionalRoles = true // a policy that drops one tenant's role must not stop Marathon for all
 	cfg.Core.Roles, cfg.Placement.Roles = slices.Clone(cfg.Framework.Roles), slices.Clone(cfg.Framework.Roles)
@@ -132,12 +129,8 @@ func New(cfg Config) (*Marathon, error) {
 	}
 	cfg.Placement.JoinRoles = true
 	cfg.Placement.KillStrangers = false // the core decides
-	if cfg.Placement.Silence == 0 {
-		cfg.Placement.Silence = 10 * time.Second
-	}
-	if cfg.Placement.ReviveEvery == 0 {
-		cfg.Placement.ReviveEvery = 250 * time.Millisecond
-	}
+	cfg.Placement.Silence = cmp.Or(cfg.Placement.Silence, 10*time.Second)
+	cfg.Placement.ReviveEvery = cmp.Or(cfg.Placement.ReviveEvery, 250*time.Millisecond)
 	if cfg.Core.Seed == 0 {
 		cfg.Core.Seed = rand.Uint64()
 	}

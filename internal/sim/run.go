@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -99,16 +100,6 @@ type Config struct {
 const NoFaults = endFaults
 
 func (c Config) withDefaults() Config {
-	set := func(p *int, n int) {
-		if *p == 0 {
-			*p = n
-		}
-	}
-	wait := func(p *time.Duration, d time.Duration) {
-		if *p == 0 {
-			*p = d
-		}
-	}
 	if c.Resources.Empty() {
 		c.Resources = resource.Must(defaultResources)
 	}
@@ -126,20 +117,17 @@ func (c Config) withDefaults() Config {
 	if c.Probes == nil {
 		c.Probes = sound
 	}
-	if c.Faults == 0 {
-		c.Faults = AllFaults
-	}
-	set(&c.Masters, 3)
-	set(&c.Slaves, len(c.Machines))
-	set(&c.Slaves, 4)
-	set(&c.Frameworks, 2)
-	set(&c.Tasks, 30)
-	set(&c.Rounds, 1)
+	c.Faults = cmp.Or(c.Faults, AllFaults)
+	c.Masters = cmp.Or(c.Masters, 3)
+	c.Slaves = cmp.Or(c.Slaves, len(c.Machines), 4)
+	c.Frameworks = cmp.Or(c.Frameworks, 2)
+	c.Tasks = cmp.Or(c.Tasks, 30)
+	c.Rounds = cmp.Or(c.Rounds, 1)
 	c.Scale = max(c.Scale, 1)
-	set(&c.MaxSteps, 2_000_000)
-	wait(&c.Trouble, 4*time.Minute)
-	wait(&c.FaultEvery, 4*time.Second)
-	wait(&c.Patience, defaultPatience+4*c.Lasting)
+	c.MaxSteps = cmp.Or(c.MaxSteps, 2_000_000)
+	c.Trouble = cmp.Or(c.Trouble, 4*time.Minute)
+	c.FaultEvery = cmp.Or(c.FaultEvery, 4*time.Second)
+	c.Patience = cmp.Or(c.Patience, defaultPatience+4*c.Lasting)
 	return c
 }
 

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -45,15 +46,9 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Every == 0 {
-		c.Every = 15 * time.Second
-	}
-	if c.Unasked == 0 {
-		c.Unasked = 1 << 30
-	}
-	if c.Files == 0 {
-		c.Files = 4_000_000
-	}
+	c.Every = cmp.Or(c.Every, 15*time.Second)
+	c.Unasked = cmp.Or(c.Unasked, 1<<30)
+	c.Files = cmp.Or(c.Files, 4_000_000)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

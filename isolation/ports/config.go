@@ -1,6 +1,7 @@
 package ports
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -25,9 +26,7 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Every == 0 {
-		c.Every = 30 * time.Second
-	}
+	c.Every = cmp.Or(c.Every, 30*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

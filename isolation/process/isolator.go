@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -104,21 +105,13 @@ var (
 // New returns a process isolator. With a Config that does not pass Validate it refuses every container.
 func New(cfg Config) *Isolator {
 	cfg = plain.Clone(cfg)
-	if cfg.User == "" {
-		cfg.User = "nobody"
-	}
-	if cfg.Path == "" {
-		cfg.Path = DefaultPath
-	}
-	for _, f := range []struct {
-		field *uint64
-		value uint64
-	}{{&cfg.OpenFiles, 65536}, {&cfg.FileBytes, isolation.RlimitInfinity}, {&cfg.LockedBytes, 8 << 20}, {&cfg.StackBytes, 8 << 20},
-		{&cfg.Processes, isolation.RlimitInfinity}} {
-		if *f.field == 0 {
-			*f.field = f.value
-		}
-	}
+	cfg.User = cmp.Or(cfg.User, "nobody")
+	cfg.Path = cmp.Or(cfg.Path, DefaultPath)
+	cfg.OpenFiles = cmp.Or(cfg.OpenFiles, 65536)
+	cfg.FileBytes = cmp.Or(cfg.FileBytes, isolation.RlimitInfinity)
+	cfg.LockedBytes = cmp.Or(cfg.LockedBytes, 8<<20)
+	cfg.StackBytes = cmp.Or(cfg.StackBytes, 8<<20)
+	cfg.Processes = cmp.Or(cfg.Processes, isolation.RlimitInfinity)
 	p := &Isolator{cfg: cfg, invalid: cfg.Validate()}
 	p.cfg.Capabilities = nil
 	for _, name := range cfg.Capabilities {

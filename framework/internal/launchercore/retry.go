@@ -1,6 +1,7 @@
 package launchercore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -33,15 +34,9 @@ func validateRetry(r *core.Retry, path string) error {
 }
 
 func retryWithDefaults(r core.Retry) core.Retry {
-	if r.First == 0 {
-		r.First = core.DefaultRetryFirst
-	}
-	if r.Max == 0 {
-		r.Max = max(core.DefaultRetryMax, r.First)
-	}
-	if r.Factor == 0 {
-		r.Factor = core.DefaultRetryFactor
-	}
+	r.First = cmp.Or(r.First, core.DefaultRetryFirst)
+	r.Max = cmp.Or(r.Max, max(core.DefaultRetryMax, r.First))
+	r.Factor = cmp.Or(r.Factor, core.DefaultRetryFactor)
 	return r
 }
 

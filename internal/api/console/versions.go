@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -34,10 +35,7 @@ func (h versionHistory) Before(n int) stamp {
 
 // version reads a parameter that names a version. An absent one is fallback.
 func (q *request) version(name string, fallback stamp) (stamp, error) {
-	v := stamp(q.param(name))
-	if v == "" {
-		v = fallback
-	}
+	v := cmp.Or(stamp(q.param(name)), fallback)
 	if v.Time().IsZero() {
 		return "", failf(http.StatusBadRequest, "The parameter %s is %.40q (allowed: a time such as 2026-01-02T15:04:05.000Z).", name, v)
 	}

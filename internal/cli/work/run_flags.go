@@ -210,9 +210,7 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 			return offer.Task{}, cmdutil.BadFlag("pull", f.pull, "must be always, if-not-present or never")
 		}
 	}
-	if task.Name == "" {
-		task.Name = cmp.Or(task.Command.Value, f.image)
-	}
+	task.Name = cmp.Or(task.Name, task.Command.Value, f.image)
 	if f.output < 10 || f.output > 1010 {
 		return offer.Task{}, cmdutil.BadFlag("keep-output", strconv.FormatInt(f.output, 10), "must be from 10 to 1010")
 	}

@@ -1,6 +1,7 @@
 package cgrouptree
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -59,15 +60,9 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Processes == 0 {
-		c.Processes = 4096
-	}
-	if c.KillTimeout == 0 {
-		c.KillTimeout = 10 * time.Second
-	}
-	if c.Mounts == "" {
-		c.Mounts = "/proc/self/mountinfo"
-	}
+	c.Processes = cmp.Or(c.Processes, 4096)
+	c.KillTimeout = cmp.Or(c.KillTimeout, 10*time.Second)
+	c.Mounts = cmp.Or(c.Mounts, "/proc/self/mountinfo")
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

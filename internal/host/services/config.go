@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -70,14 +71,9 @@ func (c Config) Validate() error {
 }
 
 func (c Config) listenAddress() (netip.AddrPort, error) {
-	text := c.DNS
-	if text == "" {
-		text = DefaultDNS
-	}
+	text := cmp.Or(c.DNS, DefaultDNS)
 	host, port, err := net.SplitHostPort(text)
-	if host == "" {
-		host = "0.0.0.0"
-	}
+	host = cmp.Or(host, "0.0.0.0")
 	ip, badIP := netip.ParseAddr(host)
 	n, badPort := strconv.ParseUint(port, 10, 16)
 	if err != nil || badIP != nil || badPort != nil || !ip.Is4() {

@@ -3,6 +3,7 @@
 package probes
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -170,13 +171,8 @@ func probeTCP(ctx context.Context, dial dialer) (connected bool, err error) {
 // probeHTTP sends one request and does not follow redirects. It reads and discards the start of the
 // body, so that the server does not see a reset.
 func probeHTTP(ctx context.Context, dial dialer, check *offer.Check) (status int, err error) {
-	scheme, path := check.Scheme, check.Path
-	if scheme == "" {
-		scheme = "http"
-	}
-	if path == "" {
-		path = "/"
-	}
+	scheme := cmp.Or(check.Scheme, "http")
+	path := cmp.Or(check.Path, "/")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://127.0.0.1:%d%s", scheme, check.Port, path), nil)
 	if err != nil {
 		return 0, err

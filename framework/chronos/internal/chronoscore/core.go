@@ -1,6 +1,7 @@
 package chronoscore
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -40,9 +41,7 @@ func (cfg Config) withDefaults() Config {
 			*f.value = f.def
 		}
 	}
-	if cfg.RetryAfter == 0 {
-		cfg.RetryAfter = time.Minute
-	}
+	cfg.RetryAfter = cmp.Or(cfg.RetryAfter, time.Minute)
 	return cfg
 }
 

@@ -259,10 +259,7 @@ func (c *Core) statusTime(st *offer.Status) int64 {
 // handleEnd handles an attempt's terminal status.
 func (c *Core) handleEnd(r *run, o *core.Outcome) {
 	st := &o.Status
-	why := st.Message
-	if why == "" {
-		why = o.Why
-	}
+	why := cmp.Or(st.Message, o.Why)
 	var exit *int
 	if st.Exit != nil {
 		code := st.Exit.Code

@@ -17,15 +17,14 @@ func configWithDefaults(cfg marathontypes.Config) marathontypes.Config {
 		cfg.Roles = []string{"*"}
 	}
 	cfg.MinUptime = cmp.Or(cfg.MinUptime, defaultMinUptime)
-	for _, f := range []struct {
-		value *int
-		def   int
-	}{{&cfg.PortMin, 10_000}, {&cfg.PortMax, 20_000}, {&cfg.MaxVersions, 50}, {&cfg.MaxApps, 10_000}, {&cfg.MaxInstances, 150_000}, {&cfg.MaxDeployments, 10_000},
-		{&cfg.MaxAsked, DefaultMaxAsked}, {&cfg.Work, 1_000}} {
-		if *f.value == 0 {
-			*f.value = f.def
-		}
-	}
+	cfg.PortMin = cmp.Or(cfg.PortMin, 10_000)
+	cfg.PortMax = cmp.Or(cfg.PortMax, 20_000)
+	cfg.MaxVersions = cmp.Or(cfg.MaxVersions, 50)
+	cfg.MaxApps = cmp.Or(cfg.MaxApps, 10_000)
+	cfg.MaxInstances = cmp.Or(cfg.MaxInstances, 150_000)
+	cfg.MaxDeployments = cmp.Or(cfg.MaxDeployments, 10_000)
+	cfg.MaxAsked = cmp.Or(cfg.MaxAsked, DefaultMaxAsked)
+	cfg.Work = cmp.Or(cfg.Work, 1_000)
 	return cfg
 }
 

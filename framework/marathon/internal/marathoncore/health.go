@@ -1,6 +1,7 @@
 package marathoncore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -364,10 +365,7 @@ func (c *Core) handleReadiness(i *instance, ev *Probed) {
 
 func (c *Core) applyReadiness(i *instance, ev *Probed) {
 	r := &i.def().ReadinessChecks[0]
-	status := ev.Status
-	if status == 0 {
-		status = 504
-	}
+	status := cmp.Or(ev.Status, 504)
 	i.ready = slices.Contains(r.HTTPStatusCodesForReady, status)
 	i.response = &marathontypes.Readied{Name: r.Name, TaskID: i.id, Ready: i.ready}
 	if r.PreserveLastResponse {
