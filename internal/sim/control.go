@@ -52,7 +52,7 @@ func New(cfg Config) *World {
 	}
 	for i := range cfg.Demanders {
 		n := len(w.frameworks) + 1
-		f := &framework{node: node{w: w, id: fmt.Sprintf("f%d", n)}, user: newDemander(w, n, i)}
+		f := &framework{node: node{w: w, id: fmt.Sprintf("f%d", n)}, user: newDemander(n, i)}
 		w.frameworks = append(w.frameworks, f)
 		w.after(w.between(0, 5*time.Second), f.restart)
 	}

@@ -34,7 +34,7 @@ var demanderRoles = []string{"a", "b", "a", "c"}
 const demandPatience = 20 * time.Minute
 
 // newDemander makes the n-th framework, which is the i-th that uses demands.
-func newDemander(w *World, n, i int) *program {
+func newDemander(n, i int) *program {
 	p := &program{byID: map[offer.TaskID]*job{}, plain: true, demander: &demander{}}
 	p.info = offer.Framework{Name: "demander", Roles: []string{demanderRoles[i%len(demanderRoles)]}, FailoverTimeout: 24 * time.Hour,
 		Principal: fmt.Sprintf("p%d", n), Capabilities: offer.PartitionAware | offer.KillingState}

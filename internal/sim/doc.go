@@ -7,7 +7,7 @@
 // most of the nodes are healed and everything must come to its end in time.
 //
 // Reading order: world.go (time and trace), run.go (one seed from start to verdict), faults.go and streams.go (the classes, and what a round
-// draws; FAULTS.md lists them by the numbers of the catalogue), node.go and clock.go (what nodes have in common), net.go and partition.go
+// draws; FAULTS.md lists them by the numbers of the catalogue), node.go, uplink.go and clock.go (what nodes have in common), net.go and partition.go
 // (connections), log.go (the modelled election and its log), master.go, slave.go, disk.go, runtime.go and executor.go (a machine),
 // framework.go and program.go (the modelled user), operator.go, hostile.go. What the later classes of faults do is in netfaults.go,
 // processfaults.go, masterfaults.go and scheduler_models.go; what is different in a large world, in scale.go.

@@ -13,11 +13,8 @@ import (
 // is not.
 type framework struct {
 	node
+	uplink
 	core    *frameworkcore.Core
-	conn    *link
-	connNo  uint64
-	dialing bool
-	tickAt  int64
 	busy    bool
 	unseen  int
 	queue   []frameworkcore.Event
@@ -95,40 +92,14 @@ func (f *framework) crash() {
 	f.core, f.queue, f.busy, f.inbox, f.working, f.dialing = nil, nil, false, nil, false, false
 	f.died()
 	f.user.died()
-	if f.conn != nil {
-		f.conn.sever(time.Second)
-		f.conn = nil
-	}
+	f.dropConn(time.Second)
 	f.w.counts.FrameworkCrashes++
 }
 
 func (f *framework) connect() {
-	if f.ended || f.dialing || f.conn != nil || !f.alive {
-		return
+	if !f.ended {
+		f.dialLeader(f, f.connect, func() { f.step(frameworkcore.Connected{Conn: f.connNo}) })
 	}
-	f.dialing = true
-	life := f.life
-	f.w.after(f.patience(), func() {
-		if f.life != life {
-			return
-		}
-		f.w.dial(f, f.w.detect(), func(l *link) {
-			if f.life != life {
-				if l != nil {
-					l.sever(time.Millisecond)
-				}
-				return
-			}
-			f.dialing = false
-			if l == nil {
-				f.connect()
-				return
-			}
-			f.conn = l
-			f.connNo++
-			f.step(frameworkcore.Connected{Conn: f.connNo})
-		})
-	})
 }
 
 func (f *framework) receive(l *link, e message.Envelope) {
@@ -209,10 +180,7 @@ func (f *framework) perform(e frameworkcore.Effect) {
 		}
 	case frameworkcore.Reconnect:
 		w.note(f.id, "reconnects: %v", e.Refusal)
-		if f.conn != nil {
-			f.conn.sever(time.Millisecond)
-			f.conn = nil
-		}
+		f.dropConn(time.Millisecond)
 		f.connect()
 	case frameworkcore.Deliver:
 		f.inbox = append(f.inbox, e)
@@ -317,25 +285,9 @@ func (f *framework) leave() {
 }
 
 func (f *framework) arm() {
-	if f.core == nil {
-		return
+	if f.core != nil {
+		f.setTimer(&f.node, f.core.Deadline(), func() { f.step(frameworkcore.Tick{}) })
 	}
-	at := f.core.Deadline()
-	if at.IsZero() {
-		return
-	}
-	due := max(f.when(at), f.w.ns)
-	if f.tickAt != 0 && due >= f.tickAt {
-		return
-	}
-	f.tickAt = due
-	life := f.life
-	f.w.atNS(due, func() {
-		if f.life == life && f.tickAt == due {
-			f.tickAt = 0
-			f.step(frameworkcore.Tick{})
-		}
-	})
 }
 
 func (f *framework) call(m message.Message) { f.step(frameworkcore.Called{Call: m}) }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -66,12 +67,7 @@ func (g *replicated) transfer(d *dice) bool {
 
 // spared reports whether there is a member with the whole log that is not m: what m holds may be lost.
 func (w *World) spared(m *master) bool {
-	for _, x := range w.masters {
-		if x != m && !x.out && !x.behind {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.masters, func(x *master) bool { return x != m && !x.out && !x.behind })
 }
 
 // changeMembers takes a master out of the cluster, the leader too, and puts another in its place later: one change at a time.
@@ -123,12 +119,7 @@ func (w *World) changeMembers(d *dice) {
 
 // quorate reports whether some master could lead.
 func (w *World) quorate() bool {
-	for _, m := range w.masters {
-		if !m.behind && w.able(m) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.masters, func(m *master) bool { return !m.behind && w.able(m) })
 }
 
 // lose is the end of all that a master has on disk.

@@ -14,6 +14,7 @@ import (
 // A slave is a machine: a process with a core, a disk with a journal, and a runtime whose containers outlive the process.
 type slave struct {
 	node
+	uplink
 	number    int
 	address   string
 	boots     int // of the machine, counts them
@@ -26,10 +27,6 @@ type slave struct {
 	loans     loanWatch
 	reign     uint64          // highest on disk
 	asked     []time.Duration // when each Renew of this life was sent, by boot
-	conn      *link
-	connNo    uint64
-	dialing   bool
-	tickAt    int64
 	busy      bool
 	queue     []slavecore.Event
 	out       []slavecore.Effect // scratch
@@ -106,10 +103,7 @@ func (s *slave) crash() {
 	s.died()
 	s.dialing = false
 	s.runtime.slaveDied()
-	if s.conn != nil {
-		s.conn.sever(time.Second)
-		s.conn = nil
-	}
+	s.dropConn(time.Second)
 	w.counts.SlaveCrashes++
 }
 
@@ -140,32 +134,7 @@ func (s *slave) wipe() {
 
 // connect looks for the leader, until it has a connection.
 func (s *slave) connect() {
-	if s.dialing || s.conn != nil || !s.alive {
-		return
-	}
-	s.dialing = true
-	life := s.life
-	s.w.after(s.patience(), func() {
-		if s.life != life {
-			return
-		}
-		s.w.dial(s, s.w.detect(), func(l *link) {
-			if s.life != life {
-				if l != nil {
-					l.sever(time.Millisecond)
-				}
-				return
-			}
-			s.dialing = false
-			if l == nil {
-				s.connect()
-				return
-			}
-			s.conn = l
-			s.connNo++
-			s.step(slavecore.Connected{Conn: s.connNo})
-		})
-	})
+	s.dialLeader(s, s.connect, func() { s.step(slavecore.Connected{Conn: s.connNo}) })
 }
 
 func (s *slave) receive(l *link, e message.Envelope) {
@@ -254,10 +223,7 @@ func (s *slave) perform(e slavecore.Effect) {
 		}
 	case slavecore.Reconnect:
 		w.note(s.id, "reconnects: %v", e.Refusal)
-		if s.conn != nil {
-			s.conn.sever(time.Millisecond)
-			s.conn = nil
-		}
+		s.dropConn(time.Millisecond)
 		s.connect()
 	case slavecore.Checkpoint:
 		s.disk.write(s, e)
@@ -332,25 +298,9 @@ func (s *slave) stopped(why *offer.Refusal) {
 }
 
 func (s *slave) arm() {
-	if s.core == nil {
-		return
+	if s.core != nil {
+		s.setTimer(&s.node, s.core.Deadline(), func() { s.step(slavecore.Tick{}) })
 	}
-	at := s.core.Deadline()
-	if at.IsZero() {
-		return
-	}
-	due := max(s.when(at), s.w.ns)
-	if s.tickAt != 0 && due >= s.tickAt {
-		return
-	}
-	s.tickAt = due
-	life := s.life
-	s.w.atNS(due, func() {
-		if s.life == life && s.tickAt == due {
-			s.tickAt = 0
-			s.step(slavecore.Tick{})
-		}
-	})
 }
 
 // leave asks the process to stop in good order and for good.
