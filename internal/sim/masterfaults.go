@@ -222,13 +222,13 @@ func (w *World) masterDisk(d *dice) {
 	}
 	w.note(m.id, "its next write fails")
 	m.failing = d.mostly(time.Second, 3*time.Minute)
-	w.after(d.between(time.Second, 10*time.Second), func() { m.writes() }) // a follower writes soon, too
+	w.after(d.between(time.Second, 10*time.Second), m.writes) // a follower writes soon, too
 }
 
 // writes is a write on a master that may fail, which ends the process for as long as the disk takes to be mended.
-func (m *master) writes() bool {
+func (m *master) writes() {
 	if m.failing == 0 || !m.alive {
-		return true
+		return
 	}
 	w, back := m.w, m.failing
 	m.failing = 0
@@ -238,7 +238,6 @@ func (m *master) writes() bool {
 		m.kill()
 		w.after(back, m.restart)
 	})
-	return false
 }
 
 // poison has the leader's core fail at the next message that it gets.

@@ -202,7 +202,7 @@ func buildSlave(q *request) (any, error) {
 	p.Reservations, p.Volumes = capped(p.Reservations), capped(p.Volumes)
 	p.Use = q.measureUse(top.Query{By: top.BySlaves, Filter: top.Filter{Slave: id}})
 	var err error
-	p.Tasks, err = q.findTasks("", func(t *mastercore.TaskBrief) bool { return t.Slave == id && !t.State.Terminal() })
+	p.Tasks, err = q.findTasks(func(t *mastercore.TaskBrief) bool { return t.Slave == id && !t.State.Terminal() })
 	return p, err
 }
 

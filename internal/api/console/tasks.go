@@ -184,14 +184,13 @@ func inState(t *mastercore.TaskBrief, filter string) bool {
 	return filter == "" || filter == "active"
 }
 
-// findTasks returns one page of the visible tasks that pass keep, of one framework or of all, by
-// their latest status.
-func (q *request) findTasks(framework offer.FrameworkID, keep func(*mastercore.TaskBrief) bool) (taskList, error) {
+// findTasks returns one page of the visible tasks that pass keep, by their latest status.
+func (q *request) findTasks(keep func(*mastercore.TaskBrief) bool) (taskList, error) {
 	page, err := q.pageNumber()
 	if err != nil {
 		return taskList{}, err
 	}
-	top := q.topTasks(framework, page*pageSize, keep)
+	top := q.topTasks("", page*pageSize, keep)
 	list := taskList{Pager: q.pager(page, top.total)}
 	for _, h := range top.sorted()[list.Pager.From-1 : list.Pager.To] {
 		t := q.snap.view.TaskAt(h.ref)
