@@ -184,18 +184,23 @@ func (o *object) absolute(name string, ids []string, group string) []string {
 	return out
 }
 
+// artifact reads one of an app's "fetch" or of a container's "artifacts".
+func (o *object) artifact() Fetch {
+	f := Fetch{Extract: true}
+	o.text("uri", &f.URI)
+	o.flag("extract", &f.Extract)
+	o.flag("executable", &f.Executable)
+	o.flag("cache", &f.Cache)
+	o.text("destPath", &f.DestPath)
+	return f
+}
+
 func (o *object) fetch(to *[]Fetch) {
 	var uris []string
 	old := o.texts("uris", &uris)
 	var out []Fetch
 	if o.objects("fetch", func(o *object) {
-		f := Fetch{Extract: true}
-		o.text("uri", &f.URI)
-		o.flag("extract", &f.Extract)
-		o.flag("executable", &f.Executable)
-		o.flag("cache", &f.Cache)
-		o.text("destPath", &f.DestPath)
-		out = append(out, f)
+		out = append(out, o.artifact())
 	}) && (len(out) > 0 || !old) {
 		if old && len(uris) > 0 && !slices.EqualFunc(uris, out, func(u string, f Fetch) bool { return u == f.URI }) { // as they are shown
 			o.add(o.path+"/uris", "is set together with fetch, must be one of them")

@@ -317,15 +317,7 @@ func (o *object) podContainer(bridged bool) PodContainer {
 		o.flag("readOnly", &m.ReadOnly)
 		k.VolumeMounts = append(k.VolumeMounts, m)
 	})
-	o.objects("artifacts", func(o *object) {
-		f := Fetch{Extract: true}
-		o.text("uri", &f.URI)
-		o.flag("extract", &f.Extract)
-		o.flag("executable", &f.Executable)
-		o.flag("cache", &f.Cache)
-		o.text("destPath", &f.DestPath)
-		k.Artifacts = append(k.Artifacts, f)
-	})
+	o.objects("artifacts", func(o *object) { k.Artifacts = append(k.Artifacts, o.artifact()) })
 	o.labels("labels", &k.Labels)
 	o.text("stopSignal", &k.StopSignal)
 	o.child("lifecycle", func(o *object) {

@@ -120,10 +120,7 @@ const (
 )
 
 func reachOfChecks(def *spec.App, envPrefix string) checkReach {
-	parts := []*spec.App{def}
-	if def.Pod != nil {
-		parts = def.Pod.Parts()
-	}
+	parts := partsOf(def)
 	hasFixedPort := slices.ContainsFunc(parts, func(part *spec.App) bool { return len(part.Resources().Ports()) > 0 })
 
 	reach := onlyItself

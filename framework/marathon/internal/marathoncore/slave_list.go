@@ -21,14 +21,17 @@ var sizeNames = [...]string{resource.CPUs, resource.Mem, resource.GPUs}
 // A size has an amount for each of sizeNames.
 type size [len(sizeNames)]resource.Scalar
 
+// partsOf returns the containers of a pod, or else the app itself.
+func partsOf(def *spec.App) []*spec.App {
+	if def.Pod != nil {
+		return def.Pod.Parts()
+	}
+	return []*spec.App{def}
+}
+
 // sizeOf returns the size of an instance.
 func sizeOf(def *spec.App) (s size) {
-	parts := []*spec.App{def}
-	if def.Pod != nil {
-		parts = def.Pod.Parts()
-	}
-
-	for _, part := range parts {
+	for _, part := range partsOf(def) {
 		resources := part.Resources()
 		for n, name := range sizeNames {
 			s[n] += resources.Scalar(name)

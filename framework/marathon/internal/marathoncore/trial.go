@@ -28,11 +28,7 @@ func trialLength(def *spec.App) time.Duration {
 		return 0
 	}
 
-	parts := []*spec.App{def}
-	if def.Pod != nil {
-		parts = def.Pod.Parts()
-	}
-
+	parts := partsOf(def)
 	var interval time.Duration
 	for _, part := range parts {
 		for _, k := range part.HealthChecks {
