@@ -58,14 +58,6 @@ func (c counts) add(rs ...resource.Resource) {
 	}
 }
 
-func countsOf(q resource.Quantities) counts {
-	out := counts{}
-	for _, x := range q {
-		out[x.Name] = x.Amount
-	}
-	return out
-}
-
 type roleUses map[string]*roleUse
 
 func (all roleUses) of(role string) *roleUse {
@@ -122,7 +114,7 @@ func (h *handler) roles(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 			row.Frameworks = append(row.Frameworks, id.GetValue())
 		}
 		s := cmp.Or(settings[name], &registry.RoleRecord{})
-		row.Weight, row.Guarantee, row.Limit, row.Preempt = cmp.Or(s.Weight, row.Weight), countsOf(s.Guarantee), countsOf(s.Limit), s.Preempt
+		row.Weight, row.Guarantee, row.Limit, row.Preempt = cmp.Or(s.Weight, row.Weight), quantities(s.Guarantee), quantities(s.Limit), s.Preempt
 		row.Quota.Role, row.Quota.Guarantee, row.Quota.Limit, row.Quota.Consumed = name, row.Guarantee, row.Limit, row.consumed
 		list = append(list, row)
 	}
