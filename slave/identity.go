@@ -18,10 +18,8 @@ import (
 
 // clusterName returns the name in a cluster's id, which is NAME-DIGITS.
 func clusterName(id offer.ClusterID) string {
-	if i := strings.LastIndexByte(string(id), '-'); i >= 0 {
-		return string(id[:i])
-	}
-	return string(id)
+	name, _, _ := strings.CutLast(string(id), "-")
+	return name
 }
 
 func lastRegistration(records []slavecore.Record) (last *slavecore.Registered) {

@@ -13,8 +13,7 @@ import (
 // broken reports a core's own violation under the rule's number.
 func (w *World) broken(who string, ev any, err error) {
 	rule := "core"
-	var v *invariant.Violation
-	if errors.As(err, &v) {
+	if v, ok := errors.AsType[*invariant.Violation](err); ok {
 		rule = v.Rule
 	}
 	w.violate(rule, "%s after %T: %v", who, ev, err)

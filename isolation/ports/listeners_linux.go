@@ -99,11 +99,7 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 			break
 		}
 	}
-	all := make([]listener, 0, len(found))
-	for _, l := range found {
-		all = append(all, l)
-	}
-	return all
+	return slices.Collect(maps.Values(found))
 }
 
 func holders(sockets map[uint64]uint16, roots map[string][]proctree.ID) map[uint64]string {

@@ -92,9 +92,8 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request, kind mesosv1.Op
 			access.WriteError(w, err)
 			return
 		}
-		var refused *offer.Refusal
 		code, text := http.StatusServiceUnavailable, err.Error()
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*offer.Refusal](err); ok {
 			inDoubt := errors.Is(err, doubt.Err) // a redirect would repeat the change
 			if refused.Reason == offer.ReasonNotLeader && !inDoubt {
 				h.redirect(w, r)

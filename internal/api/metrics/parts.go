@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -58,10 +59,7 @@ func withEarliestExpiry(figures []Figure) []Figure {
 		}
 		return true
 	})
-	for _, f := range earliest {
-		figures = append(figures, f)
-	}
-	return figures
+	return slices.AppendSeq(figures, maps.Values(earliest))
 }
 
 // A Dotted is a web.Figure, whose name has Marathon's form, such as apps.active.

@@ -253,11 +253,10 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 func parseURI(text string) offer.URI {
 	u := offer.URI{Value: text}
 	for {
-		i := strings.LastIndexByte(u.Value, ',')
-		if i < 0 {
+		rest, option, found := strings.CutLast(u.Value, ",")
+		if !found {
 			return u
 		}
-		option := u.Value[i+1:]
 		name, named := strings.CutPrefix(option, "as=")
 		switch {
 		case option == "extract":
@@ -271,7 +270,7 @@ func parseURI(text string) offer.URI {
 		default:
 			return u
 		}
-		u.Value = u.Value[:i]
+		u.Value = rest
 	}
 }
 

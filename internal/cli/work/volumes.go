@@ -15,9 +15,8 @@ func parseVolume(text string) (offer.Volume, error) {
 	var v offer.Volume
 	rest, readOnly := text, false
 	for {
-		comma := strings.LastIndexByte(rest, ',')
-		option := rest[comma+1:]
-		if comma < 0 {
+		before, option, found := strings.CutLast(rest, ",")
+		if !found {
 			break
 		} else if owner, ok := strings.CutPrefix(option, "owner="); ok {
 			v.Owner = owner
@@ -31,15 +30,14 @@ func parseVolume(text string) (offer.Volume, error) {
 		} else {
 			break
 		}
-		rest = rest[:comma]
+		rest = before
 	}
 	kind, rest, found := strings.Cut(rest, ":")
-	at := strings.LastIndexByte(rest, '=')
-	if !found || at <= 0 {
+	what, containerPath, hasPath := strings.CutLast(rest, "=")
+	if !found || !hasPath || what == "" {
 		return v, cmdutil.BadFlag("volume", text, "must be KIND:WHAT=PATH, as in host:/srv/data=/data, sandbox:cache=/var/cache or secret:key.pem=/etc/app/key.pem")
 	}
-	what := rest[:at]
-	v.ContainerPath, v.ReadOnly = rest[at+1:], readOnly
+	v.ContainerPath, v.ReadOnly = containerPath, readOnly
 	switch kind {
 	case "host":
 		v.HostPath = what

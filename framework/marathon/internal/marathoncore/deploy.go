@@ -1,6 +1,7 @@
 package marathoncore
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -267,12 +268,7 @@ func (c *Core) planSteps(f *draft) [][]action {
 }
 
 func inOrder(layers map[int][]action) (out [][]action) {
-	keys := make([]int, 0, len(layers))
-	for k := range layers {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	for _, k := range keys {
+	for _, k := range slices.Sorted(maps.Keys(layers)) {
 		out = append(out, layers[k])
 	}
 	return out

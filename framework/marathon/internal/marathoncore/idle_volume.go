@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
@@ -182,15 +181,6 @@ func (c *Core) loadIdleVolume(e Entry) error {
 		c.wipeVolumes(h)
 	}
 	return nil
-}
-
-// cutLast cuts an id at its last dot.
-func cutLast(id string) (before, after string, found bool) {
-	n := strings.LastIndexByte(id, '.')
-	if n < 0 {
-		return id, "", false
-	}
-	return id[:n], id[n+1:], true
 }
 
 // checkResidentChange refuses a change to an app that would leave its persistent volumes behind.

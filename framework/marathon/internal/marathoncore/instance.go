@@ -556,7 +556,7 @@ func (c *Core) Complete(t *offer.Task, secrets func(source string) ([]byte, erro
 	var ports []int
 	id := string(t.ID)
 	if c.parts[id] == nil && c.instances[id] == nil { // a later attempt on the same volumes
-		id, _, _ = cutLast(id)
+		id, _, _ = strings.CutLast(id, ".")
 	}
 	if p := c.parts[id]; p != nil {
 		def, whole, at, ports = p.def, p.of.def(), &p.at, p.ports
