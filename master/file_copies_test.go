@@ -290,12 +290,16 @@ func (c *copying) pin() {
 		require.NoError(c.t, err)
 		defer answer.Body.Close()
 		text, err := io.ReadAll(answer.Body)
-		require.Equal(c.t, 2, answer.StatusCode/100, "%s", text)
+		if answer.StatusCode/100 != 2 {
+			return fmt.Errorf("%s: %s", answer.Status, text)
+		}
 		return err
 	})
-	time.Sleep(5 * time.Second) // for the launcher to start
-	_, err := jobs.Submit(c.t.Context(), job.Submission{Jobs: []job.Spec{{ID: "job", Command: "true", Inputs: []offer.Input{{Ref: c.tree}}}}})
-	require.NoError(c.t, err)
+	submission := job.Submission{Jobs: []job.Spec{{ID: "job", Command: "true", Inputs: []offer.Input{{Ref: c.tree}}}}}
+	require.EventuallyWithT(c.t, func(t *assert.CollectT) { // the launcher may still be starting
+		_, err := jobs.Submit(c.t.Context(), submission)
+		assert.NoError(t, err)
+	}, time.Minute, 100*time.Millisecond)
 }
 
 func (c *copying) problems() string {

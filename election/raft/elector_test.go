@@ -285,6 +285,7 @@ func TestDisk_Failure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, 3)
 		old, term := w.leader(w.nodes...)
+		w.awaitVoters(term)
 		broken := errors.New("input/output error")
 		old.disk.breaks(broken)
 		_, err := propose(term, "unknown")

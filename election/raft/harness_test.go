@@ -515,3 +515,15 @@ func (w *testCluster) settle(want string, nodes ...*master) {
 	}
 	w.t.Fatal("the masters do not agree")
 }
+
+// awaitVoters waits until every master has the log and votes. Two of three can elect the first leader
+// while the third is still starting.
+func (w *testCluster) awaitVoters(term election.Term) {
+	w.t.Helper()
+	_, err := propose(term, "founded")
+	require.NoError(w.t, err)
+	w.settle("founded", w.nodes...)
+	for _, m := range w.nodes {
+		require.Eventually(w.t, func() bool { return !m.abstains.Load() }, 20*time.Second, 10*time.Millisecond)
+	}
+}

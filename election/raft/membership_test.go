@@ -233,6 +233,7 @@ func TestMembership_MoveAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, 3)
 		leader, term := w.leader(w.nodes...)
+		w.awaitVoters(term)
 		moved := w.others(leader)[0]
 		moved.stop()
 		again := w.start("elsewhere:1", moved.dir, moved.disk)
