@@ -136,6 +136,7 @@ func (h *history) flushed(s *slave, rec slavecore.Record) {
 		r.launched, r.slave, r.resources, r.container = true, s, rec.Task.Resources, rec.Container
 		r.limit, r.accepted, r.flushedAt = rec.Task.MaxCompletion, rec.At, w.ns
 		r.group, r.shares = rec.Group, rec.Task.ShareCgroups
+		r.alone = rec.Group == 0 && rec.Task.Executor == nil
 		if r.grouped = rec.Group != 0; r.grouped {
 			w.states.reach(StateGroup)
 		}

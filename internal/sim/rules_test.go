@@ -408,6 +408,12 @@ func taskCases() map[string]func(*lab) {
 			l.wait(5 * time.Second)
 		},
 		"T9 it never ended": func(l *lab) { l.h.flushed(l.s, l.update(offer.Finished)) },
+		"T9 nothing kept it from starting": func(l *lab) {
+			l.task.running = false
+			u := l.update(offer.Failed)
+			u.Status.Reason = offer.ReasonContainerLaunchFailed
+			l.h.flushed(l.s, u)
+		},
 		"T10 acknowledged and sent again": func(l *lab) {
 			l.task.durable = 1
 			st := l.status(offer.Running)
