@@ -92,6 +92,19 @@ func TestVolumeLoss_AWaitNamesTheGoneSlave(t *testing.T) {
 	require.NotRegexp(t, "recover|absent slave", advice)
 }
 
+// The volume was used and wiped after the backup, so newer data are in a living slave's trash.
+func TestVolumeLoss_ARestoreOutdatesTheGoneSlave(t *testing.T) {
+	s := loseDatabase(t, database)
+	s.requireWait("volume-missing")
+	saved := s.world.SaveSnapshot()
+	s.fill("a", s.emptyVolumes("a")[0])
+	s.await("a", tally{Ready: 1})
+	s.remove("a", DeleteOptions{Wipe: true})
+
+	s.restore(saved)
+	require.Regexp(t, "absent slave.*meros volumes recover", s.requireWait("volume-missing"))
+}
+
 func TestVolumeLoss_AWipeIsNoLoss(t *testing.T) {
 	s := simulate(t, 1, scriptKind())
 	slave := s.runDatabase(cache).Slave

@@ -209,13 +209,14 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 // asked for that, by RestartOnLoss or by deleting the old ones. A restore may be meant to undo a
 // deletion, so only a later one counts.
 func (c *Core) replaceMissingVolumes(o *object, t *task, slaveGone bool) {
-	waits := !t.Verified.Equal(c.restored)
+	justRestored := !t.Verified.Equal(c.restored)
+	waits := justRestored
 	if slaveGone {
 		waits = t.template.WaitsOnLoss()
 	}
-	if !t.awaitsData() { // otherwise its data were lost earlier
+	if justRestored || !t.awaitsData() { // otherwise its data were lost earlier
 		t.LostOn = ""
-		if waits && slaveGone && t.Verified.Equal(c.restored) {
+		if waits && slaveGone && !justRestored {
 			t.LostOn = t.homeName()
 		}
 	}
