@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -95,7 +96,7 @@ func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
 		m.state(id, offer.Finished)
 
 		name, hosts, _ := strings.Cut(stdoutOf(t, dir, id), "\n")
-		require.Regexp(t, `^10\.99\.0\.\d+\t`+name+`\s`, hosts, id)
+		require.Regexp(t, `^10\.99\.0\.\d+\t`+regexp.QuoteMeta(name)+`\s`, hosts, id)
 		require.Equal(t, 1, strings.Count(hosts, name), "it has no other address: %s", hosts)
 		require.NotEqual(t, machine, name, "that name must still lead to the machine's ports")
 		if c.hostname != "" {
