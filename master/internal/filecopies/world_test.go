@@ -88,7 +88,7 @@ func inWorld(t *testing.T, masters int, test func(w *world), options ...func(*wo
 	if err != nil {
 		root = t.TempDir()
 	}
-	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(root)) })
+	defer func() { assert.NoError(t, os.RemoveAll(root)) }() // a container has room for few worlds
 
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, root: root, network: memtransport.New(), log: registry.New(), maxObjects: 1000, resign: func() {}}
