@@ -26,12 +26,13 @@ import (
 
 var seeds = flag.Int("seeds", 12, "how many histories of random faults to try")
 
-// killAt kills a master at the step with that number, and returns a function that names that step.
-func (w *world) killAt(number int32, victim *node) (stop func() (step string)) {
+// killAt kills a master at the step with that number among those whose name has the prefix. It returns
+// a function that names that step.
+func (w *world) killAt(prefix string, number int32, victim *node) (stop func() (step string)) {
 	var steps atomic.Int32
 	var reached atomic.Pointer[string]
 	w.setHooks(hooks{step: func(name string) {
-		if steps.Add(1) == number {
+		if strings.HasPrefix(name, prefix) && steps.Add(1) == number {
 			w.kill(victim)
 			reached.Store(&name)
 		}
@@ -50,36 +51,45 @@ func (w *world) killAt(number int32, victim *node) (stop func() (step string)) {
 // absent, and nothing is left over.
 func TestUpload_KillBetweenEachTwoSteps(t *testing.T) {
 	t.Parallel()
+	try := func(victim int, losesDisk bool, kind string, number int32) (reached bool) {
+		inWorld(t, 3, func(w *world) {
+			nodes, confirmed := w.nodes(), w.put(100, 1)
+			data := content(2, 600_000)
+			stop := w.killAt(kind, number, nodes[victim])
+			err := w.tryPut(key(2), data)
+			step := stop()
+			reached = step != ""
+			if err == nil {
+				confirmed[key(2)] = data
+			}
+			require.True(w.t, err == nil || victim == 0, "one master down must not fail an upload: %v", err)
+
+			w.elect(nodes[2])
+			w.requireFiles(confirmed)
+			if got, err := w.get(key(2), 0); !errors.Is(err, fs.ErrNotExist) {
+				require.True(w.t, bytes.Equal(data, got), "%s: %v", step, err)
+			}
+			if losesDisk {
+				w.replace(nodes[victim])
+			} else {
+				w.restart(nodes[victim])
+			}
+			require.NoError(w.t, w.checkSettled(), step)
+		})
+		return reached
+	}
+
+	// Each kind is counted by itself, because the copies travel side by side, in any order.
+	kinds := []string{"after the level", "amid the content", "before PUT", "after PUT", "before the commit", "after the commit"}
 	for _, victim := range []int{0, 1} {
 		for _, losesDisk := range []bool{false, true} {
-			tried := map[string]bool{}
-			for number := int32(1); !tried[""]; number++ {
-				inWorld(t, 3, func(w *world) {
-					nodes, confirmed := w.nodes(), w.put(100, 1)
-					data := content(2, 600_000)
-					stop := w.killAt(number, nodes[victim])
-					err := w.tryPut(key(2), data)
-					step := stop()
-					tried[step] = true
-					if err == nil {
-						confirmed[key(2)] = data
-					}
-					require.True(w.t, err == nil || victim == 0, "one master down must not fail an upload: %v", err)
-
-					w.elect(nodes[2])
-					w.requireFiles(confirmed)
-					if got, err := w.get(key(2), 0); !errors.Is(err, fs.ErrNotExist) {
-						require.True(w.t, bytes.Equal(data, got), "%s: %v", step, err)
-					}
-					if losesDisk {
-						w.replace(nodes[victim])
-					} else {
-						w.restart(nodes[victim])
-					}
-					require.NoError(w.t, w.checkSettled(), step)
-				})
+			for _, kind := range kinds {
+				number := int32(1)
+				for try(victim, losesDisk, kind, number) {
+					number++
+				}
+				require.Greater(t, number, int32(1), "no upload has reached %q", kind)
 			}
-			require.Len(t, tried, 7, "all kinds of step, and the end")
 		}
 	}
 }
@@ -95,7 +105,7 @@ func TestConversion_KillBetweenEachTwoSteps(t *testing.T) {
 					w.add()
 					nodes := w.nodes()
 					w.elect(nodes[leader])
-					stop := w.killAt(number, nodes[victim])
+					stop := w.killAt("", number, nodes[victim])
 					time.Sleep(3 * time.Second)
 					done = stop() == ""
 
