@@ -131,8 +131,8 @@ func (c *Core) addTask(accept *acceptState, task *offer.Task, gang string) {
 		executorID = task.Executor.ID
 	}
 	slot := c.tasks.pack(accept.frameworkNum, accept.slaveNum, accept.role, task, executorID)
-	c.tasks.pushSlave(&accept.slave.tasks, slot)
-	c.tasks.pushOwner(&accept.framework.tasks, slot)
+	c.tasks.push(&accept.slave.tasks, bySlave, slot)
+	c.tasks.push(&accept.framework.tasks, byOwner, slot)
 	c.tasks.addToIndex(slot)
 	c.tasks.records.mut(slot).flags |= taskLive
 

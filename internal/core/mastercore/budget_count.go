@@ -44,7 +44,7 @@ func (c *Core) spareInBudget(set *taskSet) int {
 	stale := &c.planner.staleBudgets
 	for _, n := range stale.list {
 		delete(stale.has, n)
-		for slot := c.slaves.get(n).tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+		for slot := c.slaves.get(n).tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 			if x := c.planInfos[slot]; x != nil && x.budget.set != nil {
 				x.setCounted(c.countsForBudget(slot))
 			}

@@ -42,7 +42,7 @@ func (c *Core) sendDrain(s *slave) {
 
 // holdsDrain reports whether a draining slave runs a task that a budget protects, or that may finish.
 func (c *Core) holdsDrain(s *slave) bool {
-	for slot := s.tasks.head; slot != 0 && len(c.planInfos) > 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0 && len(c.planInfos) > 0; slot = c.tasks.records.get(slot).inSlave.next {
 		if c.protectedBy(slot) != nil || c.mayFinish(s, slot) {
 			return true
 		}
@@ -93,7 +93,7 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 func (c *Core) evictWithinBudgets(s *slave) {
 	why := offer.Refuse(offer.ReasonSlaveDraining, "the slave is being drained")
 	spare := map[*taskSet]int{} // never ranged over
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		if !c.tasks.records.get(slot).has(taskHolds) {
 			continue
 		}

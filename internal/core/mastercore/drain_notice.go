@@ -49,7 +49,7 @@ func (c *Core) stillConnected(n drainNotice) bool {
 func (c *Core) notifyDrain(s *slave, remaining time.Duration) {
 	more := s.ensureExtra()
 	more.drainNotified = slices.DeleteFunc(more.drainNotified, func(n drainNotice) bool { return !c.stillConnected(n) })
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		t := c.tasks.records.get(slot)
 		if !t.has(taskHolds) {
 			continue
@@ -78,7 +78,7 @@ func (c *Core) announceDrain(s *slave) {
 	c.notifyDrain(s, time.Duration(max(more.drainBy-c.tick, 0)))
 	wait := &drainWait{deadline: more.drainBy}
 	index := map[*taskSet]int{} // into wait.holds; never ranged over
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		set := c.protectedBy(slot)
 		if set == nil {
 			continue

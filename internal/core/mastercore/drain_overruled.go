@@ -41,7 +41,7 @@ const undeclaredBudgetLife = time.Hour
 func (c *Core) overruleBudgets(n uint32, s *slave) {
 	o := &c.overruled
 	hasTimer := len(o.list) > 0
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		set := c.budgetOf(slot)
 		if set == nil {
 			continue
@@ -114,7 +114,7 @@ func (c *Core) describeOverruled(x overruling) OverruledBudget {
 	}
 
 	if s := c.slaves.get(x.slave); s.drain != nil { // its tasks count until it reports their end
-		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 			if c.budgetOf(slot) == set {
 				b.Available--
 			}

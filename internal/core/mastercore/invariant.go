@@ -115,7 +115,7 @@ func (c *Core) checkSlave(n uint32, s *slave) error {
 		if holds := s.state == slaveRegistered && !t.latest.Terminal() && t.state != offer.Unreachable; t.has(taskHolds) != holds {
 			return invariant.Violated("R1", "task %s of slave %s in state %v: holds resources is %v", t.id(), s.info.ID, t.latest, t.has(taskHolds))
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	if tasks != s.tasks.count {
 		return invariant.Violated("T1", "slave %s has %d tasks and counts %d", s.info.ID, tasks, s.tasks.count)
@@ -167,7 +167,7 @@ func (c *Core) checkFrameworks() error {
 			return invariant.Violated("F5", "framework %d is retired and has %d tasks and %d offers", n, f.tasks.count, len(f.offers))
 		}
 		tasks := 0
-		for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).ownerNext {
+		for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inOwner.next {
 			tasks++
 			if t := c.tasks.records.get(slot); t.framework != n || !t.has(taskLive) {
 				return invariant.Violated("T1", "task %s is listed for framework %d, which does not have it", t.id(), n)
@@ -175,7 +175,7 @@ func (c *Core) checkFrameworks() error {
 		}
 		live += tasks
 		ended := 0
-		for slot := f.ended.head; slot != 0; slot = c.tasks.records.get(slot).ownerNext {
+		for slot := f.ended.head; slot != 0; slot = c.tasks.records.get(slot).inOwner.next {
 			ended++
 		}
 		if tasks != f.tasks.count || ended != f.ended.count || ended > c.cfg.MaxCompletedTasks {
@@ -201,7 +201,7 @@ func (c *Core) checkIndex() error {
 					return invariant.Violated("T5", "task %s of %s is not found under its id", t.id(), f.info.ID)
 				}
 			}
-			slot = t.ownerNext
+			slot = t.inOwner.next
 		}
 	}
 	for slot := range c.killing { // in any order

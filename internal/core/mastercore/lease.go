@@ -60,7 +60,7 @@ func (c *Core) firstLeaseExpiry(s *slave) (first moment) {
 		if t.lease > 0 && !t.state.Terminal() {
 			earlier(t.leaseTime())
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	if s.extra != nil {
 		for i := range s.extra.queries {
@@ -103,7 +103,7 @@ func (c *Core) expireLeases(n uint32, s *slave, at moment) {
 			found = true
 			c.expireTask(slot, s)
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	c.answerExpiredQueries(n, s, at)
 	if found && s.conn != 0 {
@@ -202,8 +202,8 @@ func (c *Core) answerExpiredQueries(n uint32, s *slave, at moment) {
 			return true
 		}
 		slot := c.tasks.pack(q.framework, n, "*", &offer.Task{ID: q.task, Name: string(q.task), Lease: q.lease}, "")
-		c.tasks.pushSlave(&s.tasks, slot)
-		c.tasks.pushOwner(&f.tasks, slot)
+		c.tasks.push(&s.tasks, bySlave, slot)
+		c.tasks.push(&f.tasks, byOwner, slot)
 		c.tasks.addToIndex(slot)
 		c.tasks.records.mut(slot).flags |= taskLive
 		c.expireTask(slot, s)
@@ -243,7 +243,7 @@ func (c *Core) expiredTasksOn(n uint32, f *framework) (ids []offer.TaskID) {
 		if t.has(taskLeaseExpired) && t.slave == n {
 			ids = append(ids, t.id())
 		}
-		slot = t.ownerNext
+		slot = t.inOwner.next
 	}
 	return ids
 }

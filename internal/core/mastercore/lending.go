@@ -112,7 +112,7 @@ func (v *viewData) lendingOf(s *slave) (out Lending) {
 	if report.Wait > 0 {
 		out.Warming = 1
 	}
-	for slot := s.tasks.head; slot != 0; slot = v.tasks.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = v.tasks.get(slot).inSlave.next {
 		if t := v.tasks.get(slot); t.has(taskHolds) && t.has(taskBorrows) {
 			out.Borrowed.Add(LoadOf(resourcesAt(&v.resources, t.resources).Revocable()))
 		}

@@ -106,7 +106,7 @@ func (c *Core) poolSlave(v *viewData, s *slave) PoolSlave {
 		out.Reserved = out.Reserved || kept
 		return !kept && !e.Revocable
 	})
-	for slot := s.tasks.head; slot != 0; slot = v.tasks.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = v.tasks.get(slot).inSlave.next {
 		t := v.tasks.get(slot)
 		_, _, _, labels, _ := t.describe(&v.labels)
 		if !slices.ContainsFunc(labels, func(l resource.Label) bool { return l.Key == poolnames.EverySlave && l.Value == "true" }) {

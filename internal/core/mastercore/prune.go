@@ -95,7 +95,7 @@ func (c *Core) forgetSlave(n uint32, s *slave) {
 func (c *Core) forgetTask(slot uint32) {
 	c.finishTask(slot)
 	if t := c.tasks.records.get(slot); t.has(taskDone) && !t.latest.Terminal() {
-		c.tasks.cutOwner(&c.frameworks.mut(t.framework).ended, slot)
+		c.tasks.cut(&c.frameworks.mut(t.framework).ended, byOwner, slot)
 		c.tasks.drop(slot)
 	}
 }

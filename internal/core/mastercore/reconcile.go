@@ -30,7 +30,7 @@ func (c *Core) reconcileImplicitly(n uint32, f *framework, cn *conn, mark uint64
 		if t.state != offer.Unreachable && !t.has(taskDuplicate) {
 			slots = append(slots, slot)
 		}
-		slot = t.ownerNext
+		slot = t.inOwner.next
 	}
 	c.keepReconcileOpen(f, cn)
 	if mark != 0 {

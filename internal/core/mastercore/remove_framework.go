@@ -120,14 +120,14 @@ func (c *Core) runsOn(n uint32, f *framework, slaveNumber uint32, s *slave) bool
 	}
 	// The shorter list decides.
 	if f.tasks.count < s.tasks.count {
-		for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).ownerNext {
+		for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inOwner.next {
 			if c.tasks.records.get(slot).slave == slaveNumber {
 				return true
 			}
 		}
 		return false
 	}
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		if c.tasks.records.get(slot).framework == n {
 			return true
 		}
@@ -139,7 +139,7 @@ func (c *Core) dropCompleted(n uint32) {
 	f := c.frameworks.mut(n)
 	for f.ended.head != 0 {
 		slot := f.ended.head
-		c.tasks.cutOwner(&f.ended, slot)
+		c.tasks.cut(&f.ended, byOwner, slot)
 		c.tasks.drop(slot)
 	}
 	*f = framework{}

@@ -293,7 +293,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 
 	former := s.orphans
 	s.orphans = nil
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		c.tasks.records.mut(slot).flags &^= taskReported
 	}
 	for i := range d.tasks {
@@ -401,8 +401,8 @@ func (c *Core) mergeTask(s *slave, st *message.SlaveTask, b *registrationDiff) {
 		}
 		second := c.tasks.find(fn, st.Task.ID) != 0
 		slot = c.tasks.pack(fn, b.n, st.Role, &st.Task, exec)
-		c.tasks.pushSlave(&s.tasks, slot)
-		c.tasks.pushOwner(&f.tasks, slot)
+		c.tasks.push(&s.tasks, bySlave, slot)
+		c.tasks.push(&f.tasks, byOwner, slot)
 		if offercheck.ValidateScheduling(&st.Task) == nil {
 			c.recordPlanInfo(slot, c.withoutLapsedBudget(st), st.Task.Gang, st.Elapsed)
 		}
@@ -466,7 +466,7 @@ func (c *Core) mergeExecutors(s *slave, list []message.SlaveExecutor, b *registr
 func (c *Core) missingTasks(s *slave, b *registrationDiff) (missing []message.TaskRef) {
 	for slot := s.tasks.head; slot != 0; {
 		t := c.tasks.records.mut(slot)
-		next := t.slaveNext
+		next := t.inSlave.next
 		switch {
 		case t.has(taskReported):
 		case t.latest.Terminal():
@@ -536,7 +536,7 @@ const usageGroupWindow = 16
 func appendUsageGroups(out []usageGroup, records *pages[task], head uint32) []usageGroup {
 	for slot := head; slot != 0; {
 		t := records.get(slot)
-		slot = t.slaveNext
+		slot = t.inSlave.next
 		if !t.has(taskHolds) || t.resources == 0 {
 			continue
 		}

@@ -269,7 +269,7 @@ func (c *Core) releaseSlaves() {
 		if !s.connected() {
 			continue
 		}
-		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 			if t := c.tasks.records.get(slot); t.has(taskDuplicate) && !t.latest.Terminal() {
 				c.sendKill(slot, nil)
 			}

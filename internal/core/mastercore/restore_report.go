@@ -143,7 +143,7 @@ func (c *Core) eachHeld(only uint32, visit func(uint32, *framework)) {
 func (c *Core) eachEnding(only uint32, visit func(hold.Ending)) {
 	c.eachHeld(only, func(n uint32, f *framework) {
 		if f.conn == 0 && f.failoverLeft <= 0 {
-			for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).ownerNext {
+			for slot := f.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inOwner.next {
 				c.visitRunning(slot, endedByTimeout, visit)
 			}
 			return
@@ -165,7 +165,7 @@ func (c *Core) eachEnding(only uint32, visit func(hold.Ending)) {
 		for _, o := range s.orphans {
 			visit(hold.Ending{Framework: o.framework, Task: o.task, Executor: o.executor, Slave: s.info.ID, Cause: endedAsUnknown})
 		}
-		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+		for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 			if c.tasks.records.get(slot).has(taskDuplicate) {
 				c.visitRunning(slot, endedAsDuplicate, visit)
 			} else if s.wantedDrain() != nil {

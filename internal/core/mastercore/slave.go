@@ -409,7 +409,7 @@ func (c *Core) forgetAllocation(s *slave) {
 	for slot := s.tasks.head; slot != 0; {
 		t := c.tasks.records.mut(slot)
 		c.setUsingResources(t, false)
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	if s.allocated {
 		s.allocated = false
@@ -424,7 +424,7 @@ func (c *Core) usersOf(s *slave) map[uint32]bool {
 	for slot := s.tasks.head; slot != 0; {
 		t := c.tasks.records.get(slot)
 		users[t.framework] = true
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	return users
 }
@@ -480,7 +480,7 @@ func (c *Core) hasLaunchInFlight(s *slave, framework uint32, m *message.Executor
 				return true
 			}
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	return false
 }

@@ -47,7 +47,7 @@ func (c *Core) applySelfCheck(s *slave, m *message.Pong) {
 // suspectJobs reports the replaceable tasks of a hung slave as unreachable. Their records keep
 // their state and resources, because the slave stays registered.
 func (c *Core) suspectJobs(s *slave) {
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		t, x := c.tasks.records.get(slot), c.planInfos[slot]
 		serves := t.state != offer.Staging && (x != nil && x.endless || c.instanceOf(t) != nil)
 		if t.has(taskSuspect) || t.state.Terminal() || t.state == offer.Unreachable || serves || t.lease > 0 || c.usesVolume(s, t) {
@@ -73,7 +73,7 @@ func (c *Core) sendSuspected(f *framework, t *task, s *slave) {
 
 // clearSuspects tells frameworks that the tasks of a slave whose disk has recovered are back.
 func (c *Core) clearSuspects(s *slave) {
-	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+	for slot := s.tasks.head; slot != 0; slot = c.tasks.records.get(slot).inSlave.next {
 		if c.tasks.records.get(slot).has(taskSuspect) {
 			c.tasks.records.mut(slot).flags &^= taskSuspect
 			c.sendTaskReturned(slot, s)

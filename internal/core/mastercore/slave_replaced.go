@@ -78,7 +78,7 @@ func (c *Core) hasWorkToLose(s *slave) bool {
 		if !t.state.Terminal() && t.latest != offer.Gone {
 			return true
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	return len(s.orphans) > 0
 }

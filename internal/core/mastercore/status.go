@@ -136,8 +136,8 @@ func (c *Core) finishTask(slot uint32) {
 	c.releaseTask(task, slave)
 	c.dropServiceInstance(task)
 
-	c.tasks.cutSlave(&slave.tasks, slot)
-	c.tasks.cutOwner(&framework.tasks, slot)
+	c.tasks.cut(&slave.tasks, bySlave, slot)
+	c.tasks.cut(&framework.tasks, byOwner, slot)
 	if !task.has(taskDuplicate) {
 		c.tasks.removeFromIndex(slot)
 		c.counts.ended[task.latest]++
@@ -146,10 +146,10 @@ func (c *Core) finishTask(slot uint32) {
 	delete(c.killing, slot)
 	c.dropPlanInfo(slot)
 
-	c.tasks.pushOwner(&framework.ended, slot)
+	c.tasks.push(&framework.ended, byOwner, slot)
 	for framework.ended.count > c.cfg.MaxCompletedTasks {
 		oldest := framework.ended.head
-		c.tasks.cutOwner(&framework.ended, oldest)
+		c.tasks.cut(&framework.ended, byOwner, oldest)
 		c.tasks.drop(oldest)
 	}
 }

@@ -82,7 +82,7 @@ func (c *Core) findOn(framework uint32, id offer.TaskID, slaveNumber uint32) uin
 		if t.has(taskDuplicate) && t.framework == framework && t.id() == id {
 			return at
 		}
-		at = t.slaveNext
+		at = t.inSlave.next
 	}
 	return 0
 }
@@ -97,7 +97,7 @@ func (c *Core) resendMissed(f *framework) {
 			asked[t.slave] = true
 			c.send(s.conn, &message.Resend{Framework: f.info.ID})
 		}
-		slot = t.ownerNext
+		slot = t.inOwner.next
 	}
 }
 

@@ -17,19 +17,19 @@ type task struct {
 	uuid  offer.UUID // of the latest status
 	time  int64      // of the latest status, in nanoseconds since 1970
 
-	framework, slave     uint32
-	role, resources      uint32 // handles
-	slaveNext, slavePrev uint32 // the tasks of a slave, oldest first
-	ownerNext, ownerPrev uint32 // the tasks of a framework; of its ended ones once done
-	hash                 uint32
-	state, latest        offer.State // as last sent to the framework; as the slave knows it
-	source               offer.Source
-	flags                taskFlags
-	reason               offer.Reason
-	exitCode             int16
-	exitSignal           uint8
-	lease                uint16 // in seconds, rounded up; zero: none
-	unacked              bool   // the latest status is not acknowledged yet
+	framework, slave uint32
+	role, resources  uint32 // handles
+	inSlave          link   // the tasks of a slave, oldest first
+	inOwner          link   // the tasks of a framework; of its ended ones once done
+	hash             uint32
+	state, latest    offer.State // as last sent to the framework; as the slave knows it
+	source           offer.Source
+	flags            taskFlags
+	reason           offer.Reason
+	exitCode         int16
+	exitSignal       uint8
+	lease            uint16 // in seconds, rounded up; zero: none
+	unacked          bool   // the latest status is not acknowledged yet
 }
 
 type taskFlags uint16
@@ -57,6 +57,12 @@ type list struct {
 	head, tail uint32
 	count      int
 }
+
+// A link is a task's place in one list.
+type link struct{ next, prev uint32 }
+
+func bySlave(r *task) *link { return &r.inSlave }
+func byOwner(r *task) *link { return &r.inOwner }
 
 // taskTable holds all tasks, with an index by framework and id.
 type taskTable struct {
@@ -370,11 +376,10 @@ func (r *task) status(slaveID offer.SlaveID) offer.Status {
 	return st
 }
 
-func (t *taskTable) pushSlave(l *list, slot uint32) {
-	r := t.records.mut(slot)
-	r.slaveNext, r.slavePrev = 0, l.tail
+func (t *taskTable) push(l *list, linkOf func(*task) *link, slot uint32) {
+	*linkOf(t.records.mut(slot)) = link{prev: l.tail}
 	if l.tail != 0 {
-		t.records.mut(l.tail).slaveNext = slot
+		linkOf(t.records.mut(l.tail)).next = slot
 	} else {
 		l.head = slot
 	}
@@ -382,46 +387,18 @@ func (t *taskTable) pushSlave(l *list, slot uint32) {
 	l.count++
 }
 
-func (t *taskTable) cutSlave(l *list, slot uint32) {
-	r := t.records.mut(slot)
-	if r.slavePrev != 0 {
-		t.records.mut(r.slavePrev).slaveNext = r.slaveNext
+func (t *taskTable) cut(l *list, linkOf func(*task) *link, slot uint32) {
+	own := linkOf(t.records.mut(slot))
+	if own.prev != 0 {
+		linkOf(t.records.mut(own.prev)).next = own.next
 	} else {
-		l.head = r.slaveNext
+		l.head = own.next
 	}
-	if r.slaveNext != 0 {
-		t.records.mut(r.slaveNext).slavePrev = r.slavePrev
+	if own.next != 0 {
+		linkOf(t.records.mut(own.next)).prev = own.prev
 	} else {
-		l.tail = r.slavePrev
+		l.tail = own.prev
 	}
-	r.slaveNext, r.slavePrev = 0, 0
-	l.count--
-}
-
-func (t *taskTable) pushOwner(l *list, slot uint32) {
-	r := t.records.mut(slot)
-	r.ownerNext, r.ownerPrev = 0, l.tail
-	if l.tail != 0 {
-		t.records.mut(l.tail).ownerNext = slot
-	} else {
-		l.head = slot
-	}
-	l.tail = slot
-	l.count++
-}
-
-func (t *taskTable) cutOwner(l *list, slot uint32) {
-	r := t.records.mut(slot)
-	if r.ownerPrev != 0 {
-		t.records.mut(r.ownerPrev).ownerNext = r.ownerNext
-	} else {
-		l.head = r.ownerNext
-	}
-	if r.ownerNext != 0 {
-		t.records.mut(r.ownerNext).ownerPrev = r.ownerPrev
-	} else {
-		l.tail = r.ownerPrev
-	}
-	r.ownerNext, r.ownerPrev = 0, 0
+	*own = link{}
 	l.count--
 }

@@ -144,7 +144,7 @@ func (c *Core) loseSlave(n uint32, s *slave) {
 			c.loseServiceInstance(t)
 			c.sendMasterStatus(slot, s)
 		}
-		slot = t.slaveNext
+		slot = t.inSlave.next
 	}
 	s.executors, s.orphans = nil, nil
 	c.announceSlaveLost(s, c.usersOf(s))
