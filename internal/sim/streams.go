@@ -25,15 +25,15 @@ func (w *World) dice(f Fault) *dice {
 	return w.own[i]
 }
 
-func (d *dice) chance(p float64) bool { return d.Float64() < p }
+func (d dice) chance(p float64) bool { return d.Float64() < p }
 
 // between draws a duration in [lo, hi).
-func (d *dice) between(lo, hi time.Duration) time.Duration {
+func (d dice) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(d.Int64N(int64(hi-lo)))
 }
 
-// mostly draws a duration that is seldom near hi.
-func (d *dice) mostly(lo, hi time.Duration) time.Duration {
+// mostly draws a duration that is seldom near hi: of two decades below it, each is as likely as the other.
+func (d dice) mostly(lo, hi time.Duration) time.Duration {
 	for range 3 {
 		if mid := hi / 4; mid > lo && d.chance(0.6) {
 			hi = mid

@@ -156,20 +156,8 @@ func (w *World) until(end time.Time) {
 // chance is true with probability p. What cannot happen draws nothing: a class of faults that is not on leaves a seed as it was without it.
 func (w *World) chance(p float64) bool { return p > 0 && w.random.Float64() < p }
 
-// between draws a duration in [lo, hi).
-func (w *World) between(lo, hi time.Duration) time.Duration {
-	return lo + time.Duration(w.random.Int64N(int64(hi-lo)))
-}
-
-// mostly draws a duration that is seldom near hi: of two decades below it, each is as likely as the other.
-func (w *World) mostly(lo, hi time.Duration) time.Duration {
-	for range 3 {
-		if mid := hi / 4; mid > lo && w.chance(0.6) {
-			hi = mid
-		}
-	}
-	return w.between(lo, hi)
-}
+func (w *World) between(lo, hi time.Duration) time.Duration { return dice{w.random}.between(lo, hi) }
+func (w *World) mostly(lo, hi time.Duration) time.Duration  { return dice{w.random}.mostly(lo, hi) }
 
 // A Violation is a rule that was broken.
 type Violation struct {

@@ -50,7 +50,7 @@ func (c *Core) Describe() string {
 	}
 	describe.Table(&b, []string{"demand", "units", "age"}, rows)
 	rows = nil
-	for _, id := range c.sortedTasks() {
+	for _, id := range slices.Sorted(maps.Keys(c.tasks)) {
 		t := c.tasks[id]
 		note := ""
 		if t.kill != nil {

@@ -2,7 +2,6 @@ package frameworkcore
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,8 +32,6 @@ type trackedTask struct {
 // endPending reports whether a terminal status is in flight to the handler. Reconciling or killing
 // the task meanwhile would bring a second end, from a node that has forgotten it (T2).
 func (t *trackedTask) endPending() bool { return t.pendingEnds > 0 }
-
-func (c *Core) sortedTasks() []offer.TaskID { return slices.Sorted(maps.Keys(c.tasks)) }
 
 // handleUpdate delivers a status, unless it is a duplicate or reconciliation found no change.
 func (c *Core) handleUpdate(m *message.Update) {

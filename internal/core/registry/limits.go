@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/internal/base/textcheck"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -31,11 +32,7 @@ func refuse(r offer.Reason, format string, args ...any) *offer.Refusal {
 }
 
 func invalid(field, value, want string) *offer.Refusal {
-	const shown = 64
-	if len(value) > shown {
-		value = value[:shown] + "..."
-	}
-	return refuse(offer.ReasonInvalidField, "%s %q: %s", field, value, want)
+	return offer.Refuse(offer.ReasonInvalidField, textcheck.Invalid(field, value, want))
 }
 
 // ValidateSlave returns why the registry would refuse a slave's description, or nil.
