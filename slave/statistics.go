@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/reply"
@@ -24,7 +25,7 @@ func (s *Slave) containers(w http.ResponseWriter, r *http.Request) {
 	if strings.HasSuffix(r.URL.Path, "/monitor/statistics") { // its clients expect statistics in every entry
 		out = slices.DeleteFunc(out, func(c slavehttp.Container) bool { return c.Statistics == nil })
 	}
-	reply.JSON(w, out)
+	httpjson.Reply(w, http.StatusOK, out)
 }
 
 // measureContainers measures one container, or all if id is empty, and leaves out those that the

@@ -8,7 +8,6 @@ package batch
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
@@ -26,6 +25,7 @@ import (
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/base/frameworknames"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )
@@ -119,7 +119,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	in := s.current.Load()
 	if in == nil {
 		w.Header().Set("Retry-After", "1")
-		writeJSON(w, http.StatusServiceUnavailable, map[string]string{"error": "the batch launcher is starting; if this lasts, see the leading master's log"})
+		httpjson.Reply(w, http.StatusServiceUnavailable, map[string]string{"error": "the batch launcher is starting; if this lasts, see the leading master's log"})
 		return
 	}
 	select {
@@ -148,21 +148,15 @@ func answerUnused(w http.ResponseWriter, r *http.Request) bool {
 	case route == "POST /v1/jobs", strings.HasPrefix(route, "PUT /v1/periodic/"), strings.HasPrefix(route, "POST /v1/names/"):
 		return false
 	case route == "GET /v1/jobs", route == "GET /v1/counts", route == "GET /v1/periodic":
-		writeJSON(w, http.StatusOK, map[string][]any{strings.TrimPrefix(route, "GET /v1/"): {}})
+		httpjson.Reply(w, http.StatusOK, map[string][]any{strings.TrimPrefix(route, "GET /v1/"): {}})
 	case route == "POST /v1/retry", route == "POST /v1/cancel":
-		writeJSON(w, http.StatusOK, map[string]int{"count": 0})
+		httpjson.Reply(w, http.StatusOK, map[string]int{"count": 0})
 	case route == "GET /ping", route == "POST /v1/resume":
-		writeJSON(w, http.StatusOK, struct{}{})
+		httpjson.Reply(w, http.StatusOK, struct{}{})
 	default:
-		writeJSON(w, http.StatusNotFound, map[string]string{"error": "no job has been submitted yet"})
+		httpjson.Reply(w, http.StatusNotFound, map[string]string{"error": "no job has been submitted yet"})
 	}
 	return true
-}
-
-func writeJSON(w http.ResponseWriter, status int, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v) // the client has left
 }
 
 // ownMaster is the detector and the network of a session that talks only to its own master.

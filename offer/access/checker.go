@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -173,15 +173,12 @@ func writeError(w http.ResponseWriter, status int, reason offer.Reason, err erro
 	if status == http.StatusUnauthorized {
 		w.Header().Add("WWW-Authenticate", `Bearer realm="meros"`)
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
 	// Clients of the master read "error", and those of Marathon and Chronos "message".
 	body := map[string]any{"error": err.Error(), "message": err.Error(), "reason": reason}
 	if coded, ok := errors.AsType[codedError](err); ok {
 		body["code"] = coded.ErrorCode()
 	}
-	_ = json.NewEncoder(w).Encode(body)
+	httpjson.Reply(w, status, body)
 }
 
 // A codedError is one that clients act on, such as a revoked certificate.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -63,7 +64,7 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) 
 		if r.Method == http.MethodPost { // the change was not made
 			status = http.StatusConflict
 		}
-		reply(w, status, asked)
+		httpjson.Reply(w, status, asked)
 		return
 	}
 	if err != nil {
@@ -71,7 +72,7 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) 
 		return
 	}
 	s.expireSnapshot()
-	reply(w, http.StatusOK, map[string]string{"message": printable(message)})
+	httpjson.Reply(w, http.StatusOK, map[string]string{"message": printable(message)})
 }
 
 func killTask(q *request) (string, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -215,7 +216,7 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request) {
 		return c
 	}
 	if before != "" {
-		reply(w, http.StatusOK, read(l.before, before))
+		httpjson.Reply(w, http.StatusOK, read(l.before, before))
 		return
 	}
 

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/visibility"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -226,15 +226,8 @@ func failureOf(err error) *failure {
 	return &failure{status, sentence(err.Error())}
 }
 
-func reply(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the client has gone
-}
-
 func replyError(w http.ResponseWriter, err error) {
 	f := failureOf(err)
 	// The script reads "message", and clients of the master's API read "error".
-	reply(w, f.Status, map[string]string{"message": f.Message, "error": f.Message})
+	httpjson.Reply(w, f.Status, map[string]string{"message": f.Message, "error": f.Message})
 }

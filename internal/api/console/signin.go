@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -161,7 +162,7 @@ func (s *Server) serveLink(w http.ResponseWriter, r *http.Request) {
 			replyError(w, err)
 			return
 		}
-		reply(w, http.StatusOK, out)
+		httpjson.Reply(w, http.StatusOK, out)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
@@ -172,7 +173,7 @@ func (s *Server) serveLink(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out.Link, out.Expires = link("signin", "code", code), expires
-	reply(w, http.StatusOK, out)
+	httpjson.Reply(w, http.StatusOK, out)
 }
 
 // serveSignIn exchanges the code of a link for a cookie.
@@ -208,5 +209,5 @@ func (s *Server) serveSignOut(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	reply(w, http.StatusOK, map[string]string{"message": "Signed out."})
+	httpjson.Reply(w, http.StatusOK, map[string]string{"message": "Signed out."})
 }

@@ -12,6 +12,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -64,9 +65,7 @@ func Reply(w http.ResponseWriter, answer Answer, err error) {
 	} else if err != nil {
 		body, status = failure{err.Error()}, http.StatusServiceUnavailable
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the caller has gone
+	httpjson.Reply(w, status, body)
 }
 
 // Parse reads what Reply has written.

@@ -2,7 +2,6 @@
 package reply
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 
@@ -22,11 +21,4 @@ func Fail(w http.ResponseWriter, err error) {
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	http.Error(w, b.Text, b.Status)
-}
-
-// JSON answers with v.
-func JSON(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_ = json.NewEncoder(w).Encode(v)
 }

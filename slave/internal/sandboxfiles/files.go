@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/slave/internal/reply"
 )
@@ -146,7 +147,7 @@ func (s *Reader) ServeRead(w http.ResponseWriter, r *http.Request) {
 		}
 		out.Data = string(wholeRunes(b[:n]))
 	}
-	reply.JSON(w, out)
+	httpjson.Reply(w, http.StatusOK, out)
 }
 
 // wholeRunes drops an incomplete last character, so that the next read starts with it.
@@ -241,7 +242,7 @@ func (s *Reader) ServeBrowse(w http.ResponseWriter, r *http.Request) {
 		}
 		out = append(out, info)
 	}
-	reply.JSON(w, out)
+	httpjson.Reply(w, http.StatusOK, out)
 }
 
 // ServeDownload answers with a file, or with a range of it.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/internal/base/frameworknames"
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/offer"
@@ -169,7 +170,7 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("missing") {
 		answer["missing"] = s.listVanished(r.Context(), v)
 	}
-	reply.JSON(w, answer)
+	httpjson.Reply(w, http.StatusOK, answer)
 }
 
 // listVanished returns the IDs of the vanished volumes that the caller may copy.

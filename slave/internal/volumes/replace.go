@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/slave/internal/reply"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -66,7 +67,7 @@ func (s *Set) replaceContent(conn patientConn, c *volumeCopy, fresh, source stri
 	if unflushed != nil {
 		return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", unflushed))
 	}
-	reply.JSON(conn.w, struct{}{})
+	httpjson.Reply(conn.w, http.StatusOK, struct{}{})
 	return nil
 }
 

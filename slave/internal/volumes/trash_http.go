@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/httpjson"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/slave/internal/reply"
 )
@@ -92,7 +93,7 @@ func (s *Set) PurgeHandler() http.HandlerFunc {
 		if !s.purge(e, "an operator asked", callerOf(r)) {
 			return errNoEntry(e.id())
 		}
-		reply.JSON(w, struct{}{})
+		httpjson.Reply(w, http.StatusOK, struct{}{})
 		return nil
 	})
 }
