@@ -105,6 +105,28 @@ func TestVolumeLoss_ARestoreOutdatesTheGoneSlave(t *testing.T) {
 	require.Regexp(t, "absent slave.*meros volumes recover", s.requireWait("volume-missing"))
 }
 
+// The backup is from a time when no slave had room for the new volume.
+func TestVolumeLoss_ARestoreOutdatesTheGoneSlaveOfAnUncreatedVolume(t *testing.T) {
+	s := simulate(t, 1, scriptKind())
+	lost := s.runDatabase(database)
+	for slave := range s.world.Slaves() {
+		s.LoseSlave(slave, 10*time.Minute)
+	}
+	s.Run(2 * time.Minute)
+	s.markGone(lost.Slave)
+	s.requireWait("volume-missing")
+	require.Regexp(t, "not created yet.*which is gone", s.criticalProblems()[0].Message)
+	saved := s.world.SaveSnapshot()
+
+	s.Run(10 * time.Minute)
+	s.fill("a", s.emptyVolumes("a")[0])
+	s.await("a", tally{Ready: 1})
+	s.remove("a", DeleteOptions{Wipe: true})
+
+	s.restore(saved)
+	require.Regexp(t, "absent slave.*meros volumes recover", s.requireWait("volume-missing"))
+}
+
 func TestVolumeLoss_AWipeIsNoLoss(t *testing.T) {
 	s := simulate(t, 1, scriptKind())
 	slave := s.runDatabase(cache).Slave

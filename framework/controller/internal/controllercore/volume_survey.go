@@ -156,6 +156,10 @@ func (c *Core) applyFindings(o *object) {
 		return recorded || s.Foreign(o.origin()) || c.survey.wiping[offer.TaskID(s.Task)]
 	})
 	for _, t := range o.tasks.Values() {
+		if t.LostOn != "" && !t.Verified.Equal(c.restored) { // it may have had other data since the backup
+			t.LostOn = ""
+			c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+		}
 		if attempts, asked := f.waiting[t]; asked && t.waits() && attempts == t.Progress.Attempts {
 			c.findVolumes(o, t, f.list)
 		}
@@ -214,7 +218,7 @@ func (c *Core) replaceMissingVolumes(o *object, t *task, slaveGone bool) {
 	if slaveGone {
 		waits = t.template.WaitsOnLoss()
 	}
-	if justRestored || !t.awaitsData() { // otherwise its data were lost earlier
+	if !t.awaitsData() { // otherwise its data were lost earlier
 		t.LostOn = ""
 		if waits && slaveGone && !justRestored {
 			t.LostOn = t.homeName()
