@@ -104,6 +104,15 @@ func (c *copying) start(nodes ...*copyingNode) {
 	}
 }
 
+// startThree founds a cluster that survives a loss. Two masters can elect the first leader while the
+// third is still starting, and that one votes only once it has the log.
+func (c *copying) startThree() {
+	c.start(c.found(3)...)
+	for _, n := range c.nodes {
+		c.awaitReady(n)
+	}
+}
+
 func (c *copying) stop(nodes ...*copyingNode) {
 	for _, n := range nodes {
 		if n.process != nil {
@@ -210,7 +219,7 @@ func (n *copyingNode) copies(pattern string) []string {
 
 func TestFileCopies_SurviveTheLossOfEachMasterInTurn(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		for range 3 {
 			c.upload()
 			c.lose()
@@ -322,7 +331,7 @@ func TestFileCopies_ComeBackFromABackup(t *testing.T) {
 				c.configure = func(cfg *master.Config) {
 					cfg.Batch, cfg.Backups = batch.New(), place.settings(master.Backups{OmitFiles: tc.omitFiles})
 				}
-				c.start(c.found(3)...)
+				c.startThree()
 				c.upload() // which nothing pins, so the backup lacks it
 				if !tc.keepCopies {
 					clear(c.stored)
@@ -410,7 +419,7 @@ func TestFileCopies_MoveToASharedStoreAndBack(t *testing.T) {
 
 func TestFileCopies_OnlyTheFirstCopyRaisesTheLevel(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		require.NoError(c.t, c.store.Ready(c.t.Context()))
 		time.Sleep(3 * time.Minute) // with a collection
 		require.EqualValues(c.t, registry.BaseLevel, master.Level(c.leader().Master))
@@ -433,7 +442,7 @@ func TestFileCopies_FirstUploadWithAMasterThatHasNeverRun(t *testing.T) {
 
 func TestFileCopies_WaitForTheLastUpgrade(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		time.Sleep(10 * time.Second)
 		rolledBack := c.follower()
 		c.stop(rolledBack)
@@ -454,7 +463,7 @@ func TestFileCopies_WaitForTheLastUpgrade(t *testing.T) {
 
 func TestFileCopies_ClientsNeverSeeDamage(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		c.upload()
 		time.Sleep(time.Second)
 		damaged := map[string][]byte{}
@@ -477,7 +486,7 @@ func TestFileCopies_ClientsNeverSeeDamage(t *testing.T) {
 
 func TestFileCopies_LostFilesCanBeUploadedAgain(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		c.upload()
 		time.Sleep(5 * time.Second)
 		for _, n := range c.nodes {
@@ -500,7 +509,7 @@ func TestFileCopies_LostFilesCanBeUploadedAgain(t *testing.T) {
 
 func TestFileCopies_ARunningMasterThatIsNeededIsNotRemoved(t *testing.T) {
 	withCopying(t, func(c *copying) {
-		c.start(c.found(3)...)
+		c.startThree()
 		c.upload()
 		time.Sleep(time.Second)
 		leader, broken := c.leader(), c.follower()
@@ -532,7 +541,7 @@ func TestFileCopies_WithAnAuthenticatorAndNoTLS(t *testing.T) {
 				return access.Principal{Name: "admin", Groups: []string{access.GroupAdmin, access.GroupOperator}}, nil
 			})
 		}
-		c.start(c.found(3)...)
+		c.startThree()
 		c.store.Header = http.Header{"Password": {"x"}}
 		c.upload()
 		c.lose()
