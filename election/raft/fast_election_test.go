@@ -160,6 +160,31 @@ func TestDisk_SoleMaster(t *testing.T) {
 	})
 }
 
+// The library never answers what it has queued when it stops. It picks at random between its queue and
+// the stop, hence the rounds. The bubble fails if a goroutine goes on waiting.
+func TestDisk_AStopDuringAStallLeavesNoGoroutine(t *testing.T) {
+	t.Parallel()
+	for range 10 {
+		withLeader(t, 1, func(t *testing.T, _ *testCluster, m *master, term election.Term) {
+			release := m.disk.hang()
+			results := make(chan error, 6)
+			for range cap(results) {
+				term.Propose([]byte("stuck"), func(_ uint64, _ any, err error) { results <- err })
+				time.Sleep(time.Second)
+			}
+
+			m.cancel()
+			require.ErrorIs(t, <-m.ended, election.ErrDiskStalled)
+			release()
+			synctest.Wait()
+			m.ended <- nil
+
+			require.Len(t, results, cap(results))
+			require.ErrorIs(t, <-results, election.ErrUnknown)
+		})
+	}
+}
+
 func TestDisk_StalledFollowerGetsNoHandover(t *testing.T) {
 	t.Parallel()
 	for i := range 2 {

@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"errors"
+	"reflect"
 	"sync"
 	"sync/atomic"
 
@@ -37,6 +38,7 @@ type term struct {
 
 	unansweredMu sync.Mutex
 	unanswered   map[*inFlight]struct{}
+	abandoned    chan struct{} // closed once abandon has taken them
 
 	finished atomic.Bool // every result was delivered
 }
@@ -58,6 +60,7 @@ func newTerm(e *Elector, reign, raftTerm uint64) *term {
 	t := &term{
 		e: e, reign: reign, raftTerm: raftTerm, ended: make(chan struct{}), wake: make(chan struct{}, 1),
 		submitted: make(chan *inFlight, e.cfg.MaxInFlight), unanswered: map[*inFlight]struct{}{}, collected: make(chan struct{}, 1),
+		abandoned: make(chan struct{}),
 	}
 	t.workers.Go(t.submitLoop)
 	t.workers.Go(t.collectLoop)
@@ -172,7 +175,7 @@ func (t *term) admit(f *inFlight) bool {
 func (t *term) collectLoop() {
 	defer t.finished.Store(true)
 	for f := range t.submitted {
-		err := f.future.Error()
+		err := awaitFuture(f.future, t.abandoned)
 		t.e.gate.leave()
 		t.bytesInFlight.Add(-f.size)
 		select {
@@ -200,6 +203,24 @@ func (t *term) collectLoop() {
 	}
 }
 
+// awaitFuture returns a future's error, or ErrRaftShutdown once giveUp is closed. The library never
+// answers what it has queued when it stops. Its futures have a channel for that, which ApplyLog leaves
+// nil and only reflection can reach.
+func awaitFuture(f hraft.Future, giveUp chan struct{}) error {
+	future := reflect.ValueOf(f)
+	if future.Kind() != reflect.Pointer { // it has failed already
+		return f.Error()
+	}
+
+	// A search for the promoted field would allocate.
+	if deferred := future.Elem().FieldByName("deferError"); deferred.Kind() == reflect.Struct {
+		if channel := deferred.FieldByName("ShutdownCh"); channel.CanSet() {
+			channel.Set(reflect.ValueOf(giveUp))
+		}
+	}
+	return f.Error()
+}
+
 // takeUnanswered reports whether the caller is the one to answer f.
 func (t *term) takeUnanswered(f *inFlight) bool {
 	t.unansweredMu.Lock()
@@ -217,6 +238,7 @@ func (t *term) abandon() {
 	left := t.unanswered
 	t.unanswered = map[*inFlight]struct{}{}
 	t.unansweredMu.Unlock()
+	close(t.abandoned)
 	for f := range left {
 		f.done(0, nil, election.ErrUnknown)
 	}
