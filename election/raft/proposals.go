@@ -38,7 +38,7 @@ type term struct {
 
 	unansweredMu sync.Mutex
 	unanswered   map[*inFlight]struct{}
-	abandoned    chan struct{} // closed once abandon has taken them
+	abandoned    chan struct{} // closed once abandon has emptied unanswered
 
 	finished atomic.Bool // every result was delivered
 }
@@ -212,7 +212,7 @@ func awaitFuture(f hraft.Future, giveUp chan struct{}) error {
 		return f.Error()
 	}
 
-	// A search for the promoted field would allocate.
+	// The lookup takes two steps, because FieldByName allocates for a promoted field.
 	if deferred := future.Elem().FieldByName("deferError"); deferred.Kind() == reflect.Struct {
 		if channel := deferred.FieldByName("ShutdownCh"); channel.CanSet() {
 			channel.Set(reflect.ValueOf(giveUp))
@@ -238,7 +238,7 @@ func (t *term) abandon() {
 	left := t.unanswered
 	t.unanswered = map[*inFlight]struct{}{}
 	t.unansweredMu.Unlock()
-	close(t.abandoned)
+	close(t.abandoned) // not earlier, or collectLoop would answer ErrDeposed for entries in the log
 	for f := range left {
 		f.done(0, nil, election.ErrUnknown)
 	}
