@@ -28,6 +28,7 @@ func runDirectory(t *testing.T, dir string) *loneDirectory {
 	d := &loneDirectory{t: t, stop: func() { cancel(); synctest.Wait() }}
 	d.Directory = NewDirectory(dir, func(m message.FollowServices) { d.sent = append(d.sent, m) }, slog.New(slog.DiscardHandler))
 	go d.Run(ctx)
+	t.Cleanup(d.stop) // it may still be writing to dir
 	return d
 }
 
