@@ -41,8 +41,12 @@ func startSchedulers(t *testing.T) (*clustertest.Cluster, reader) {
 
 // quickApp defines an app that fails and becomes available without much delay.
 func quickApp(id, cmd, constraints string) string {
+	minUptime := 1
+	if strings.HasPrefix(cmd, "exit ") {
+		minUptime = 600 // a busy machine delays the report of a crash
+	}
 	return fmt.Sprintf(`{"id": %q, "cmd": %q, "constraints": [%s], "cpus": 0.1, "mem": 32, "portDefinitions": [],
-		"backoffSeconds": 1, "backoffFactor": 1.2, "upgradeStrategy": {"minUptimeSeconds": 1}}`, id, cmd, constraints)
+		"backoffSeconds": 1, "backoffFactor": 1.2, "upgradeStrategy": {"minUptimeSeconds": %d}}`, id, cmd, constraints, minUptime)
 }
 
 func (r reader) putApps(apps ...string) {

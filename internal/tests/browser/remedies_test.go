@@ -21,8 +21,12 @@ const (
 
 // appJSON defines an app that fails, restarts and becomes available without much delay.
 func appJSON(id, cmd string, instances int) string {
+	minUptime := 1
+	if cmd == crashes {
+		minUptime = 600 // a busy machine delays the report of a crash
+	}
 	return fmt.Sprintf(`{"id": %q, "cmd": %q, "instances": %d, "cpus": 0.1, "mem": 32, "portDefinitions": [],
-		"backoffSeconds": 1, "backoffFactor": 1.5, "upgradeStrategy": {"minUptimeSeconds": 1}}`, id, cmd, instances)
+		"backoffSeconds": 1, "backoffFactor": 1.5, "upgradeStrategy": {"minUptimeSeconds": %d}}`, id, cmd, instances, minUptime)
 }
 
 func podJSON(cmd string) string {

@@ -31,6 +31,7 @@ func TestRollout_Commands(t *testing.T) {
 	}
 	shows("meros status", "(?s)Slaves: +2 .*Frameworks: +1 ")
 
+	// A busy machine delays the report of a crash, so each crash comes long before minUptimeSeconds.
 	text, err := os.ReadFile("testdata/crash-rollout-a.json")
 	require.NoError(t, err)
 	var defs []json.RawMessage
@@ -48,11 +49,11 @@ func TestRollout_Commands(t *testing.T) {
 	require.Contains(t, c.sh(1, "meros apps rollback crash-a"), "no earlier version")
 	c.sh(0, "meros apps delete -d crash-a")
 
-	const app = `echo '{"id": "/shop/web", "cmd": "%s", "cpus": 0.1, "mem": 16, "upgradeStrategy": {"minUptimeSeconds": 1}}' | meros apply %s -`
-	c.sh(0, fmt.Sprintf(app, "echo one; exec sleep 900", ""))
+	const app = `echo '{"id": "/shop/web", "cmd": "%s", "cpus": 0.1, "mem": 16, "upgradeStrategy": {"minUptimeSeconds": %d}}' | meros apply %s -`
+	c.sh(0, fmt.Sprintf(app, "echo one; exec sleep 900", 1, ""))
 	require.Regexp(t, `^shop_web\.[0-9a-f]{8} \| one\n$`, c.sh(0, "meros logs web"))
 	logs := background(t, "logs", "--master", c.seeds, "-f", "web")
-	c.sh(0, fmt.Sprintf(app, "echo two; exit 3", "-d"))
+	c.sh(0, fmt.Sprintf(app, "echo two; exit 3", 600, "-d"))
 	shows("meros status", "marathon: deployment /shop/web is stuck with 0 of 1 new instances available; last error: exited with status 3")
 	testenv.Eventually(t, "a new instance is followed", func() bool { return strings.Contains(logs.stdout.String(), "| two\n") })
 	require.Contains(t, c.sh(0, "meros apps rollback web"), "done, 1 of 1 running\n")
