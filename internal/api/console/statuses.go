@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -76,7 +77,7 @@ func (s *Server) Sent(e mastercore.Send) {
 				limit: t.MaxCompletion, state: offer.Staging, launch: true})
 		}
 	case *message.Update:
-		if m.Status == nil || m.Status.Reason == offer.ReasonReconciliation {
+		if m.Status == nil || m.Status.Reason == offer.ReasonReconciliation || taskend.Announced(m.Status) {
 			return
 		}
 		l.mu.Lock()

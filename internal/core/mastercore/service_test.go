@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -60,6 +61,9 @@ func (w serviceWorld) drain(effects []Effect) (lines []string) {
 			case *message.Update:
 				if m.Status.State == offer.Error {
 					lines = append(lines, m.Status.Message)
+				}
+				if taskend.Announced(m.Status) {
+					lines = append(lines, fmt.Sprintf("exited %s %v", m.Status.TaskID, m.Status.State))
 				}
 			}
 		}
@@ -113,6 +117,29 @@ func (w serviceWorld) expect(got []string, want ...string) {
 	w.t.Helper()
 	require.Equal(w.t, want, got)
 	require.NoError(w.t, w.core.Check())
+}
+
+func TestServices_AnnounceTheExitOfATaskThatAwaitsReadiness(t *testing.T) {
+	w := newServiceWorld(t, 2)
+	var tasks []offer.Task
+	for _, id := range []string{"t1", "t2", "t3", "t4"} {
+		task := w.serviceTask(id, "db", 0)
+		task.Discovery.AwaitReady = id != "t4"
+		tasks = append(tasks, task)
+	}
+	w.launch(1, tasks...)
+	w.send(1, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t2", State: offer.Running}, Latest: offer.Running})
+	w.report(1, "t3", true)
+	w.send(frameworkConn, &message.SetReady{Task: "t3", Slave: "s-1", Ready: true})
+	exit := func(slave ConnID, task offer.TaskID) []string {
+		return w.send(slave, &message.TaskService{Framework: "f-1", Task: task, State: message.ServiceState{Exited: true}})
+	}
+
+	w.expect(exit(2, "t1")) // not its task
+	w.expect(exit(1, "t1"), "exited t1 TASK_STAGING")
+	w.expect(exit(1, "t2"), "exited t2 TASK_RUNNING")
+	w.expect(exit(1, "t3"))
+	w.expect(exit(1, "t4"))
 }
 
 func TestServices_FollowAvailability(t *testing.T) {

@@ -23,6 +23,9 @@ type ServiceState struct {
 	IP    string // where the slave's ports are reached
 	Up    bool   // running, healthy, up for its minimum time, and not being killed
 	Ready bool   // the last TaskReady
+
+	// Exited says that the task has run and then ended unasked. Its status may still wait for the disk.
+	Exited bool
 }
 
 // TaskService reports a change of a task's ServiceState. It bypasses the task's status stream,

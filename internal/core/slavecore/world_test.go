@@ -321,7 +321,11 @@ func (w *world) status(s offer.Status) string {
 func (w *world) say(m message.Message) string {
 	switch m := m.(type) {
 	case *message.TaskService:
-		return fmt.Sprintf("service %s up=%v ready=%v", m.Task, m.State.Up, m.State.Ready)
+		text := fmt.Sprintf("service %s up=%v ready=%v", m.Task, m.State.Up, m.State.Ready)
+		if m.State.Exited {
+			text += " exited"
+		}
+		return text
 	case *message.SlaveRegister:
 		return fmt.Sprintf("register nonce=%x%s", m.Nonce[0], at(m.Slave.Address))
 	case *message.SlaveReregister:

@@ -82,3 +82,8 @@ func SupervisorLost(st *offer.Status) bool {
 	unexplained := st.Reason == offer.ReasonExecutorTerminated && st.Exit == nil && st.Source == offer.SourceSlave
 	return unexplained && (st.State == offer.Gone || st.State == offer.Failed)
 }
+
+// Announced reports whether a status says that its task has exited, ahead of the terminal status.
+func Announced(st *offer.Status) bool {
+	return st.Reason == offer.ReasonExecutorTerminated && st.Source == offer.SourceMaster && !st.State.Terminal()
+}

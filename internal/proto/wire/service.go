@@ -52,10 +52,11 @@ func serviceMessages(t *[256]kind[message.Message]) {
 }
 
 func (c *codec) serviceState(v *message.ServiceState) {
-	o := c.open(3)
+	o := c.open(4)
 	text(c, &v.IP)
 	c.flag(&v.Up)
 	c.flag(&v.Ready)
+	c.flag(&v.Exited)
 	c.shut(o)
 }
 

@@ -10,9 +10,19 @@ import (
 
 const defaultMinUptime = 2 * time.Second
 
+// batchPollInterval is how often an instance that has reached its uptime looks for held-back outcomes.
+const batchPollInterval = 50 * time.Millisecond
+
 // available reports whether an instance is running, healthy, ready and up for its minimum time.
 // Upgrades, rollbacks, drains, budgets, discovery and status all use this one definition.
-func (i *instance) available() bool { return i.runs() && i.healthy() && i.ready && i.uptimeReached }
+func (i *instance) available() bool {
+	return i.runs() && i.healthy() && i.ready && i.uptimeReached && !i.hasExited()
+}
+
+// hasExited reports whether the instance's end was announced. A pod outlives a container that finishes.
+func (i *instance) hasExited() bool {
+	return i.exited || slices.ContainsFunc(i.parts, func(p *part) bool { return p.exited && p.state != offer.Finished })
+}
 
 // availabilityUnknown reports whether an instance that an earlier leader launched may be available,
 // although this leader's checks have not said so yet.
@@ -53,10 +63,22 @@ func (c *Core) beginUptime(i *instance) {
 		i.uptimeReached = true
 		return
 	}
-	i.uptimeTimer = c.setTimer(c.now.Add(left), func() {
+	i.uptimeTimer = c.setTimer(c.now.Add(left), func() { c.reachUptime(i, c.batch.token) })
+}
+
+// reachUptime completes the minimum uptime. The launcher holds outcomes back while a batch is being
+// stored, and the instance's end may be among them. So it waits for that batch, but for no later one.
+func (c *Core) reachUptime(i *instance, awaitedBatch uint64) {
+	if awaitedBatch == 0 {
 		i.uptimeReached, i.uptimeTimer = true, nil
 		c.reclassify(i)
-	})
+		return
+	}
+
+	if awaitedBatch != c.batch.token {
+		awaitedBatch = 0 // one more interval lets the next batch arrive
+	}
+	i.uptimeTimer = c.setTimer(c.now.Add(batchPollInterval), func() { c.reachUptime(i, awaitedBatch) })
 }
 
 // declareAvailability tells the cluster when a running instance becomes available or stops being

@@ -60,6 +60,7 @@ type instance struct {
 	adopted        bool    // it was launched by an earlier leader
 	separate       bool    // the launcher knows its parts one by one, not as a group
 	uptimeReached  bool    // it has run for its minimum uptime
+	exited         bool    // its end was announced
 	uptimeTimer    *timer
 	trialTimer     *timer
 	declared       *bool  // its availability as last declared to the cluster
@@ -269,6 +270,7 @@ func (c *Core) mustSucceed(err string) {
 // A batch holds the uncommitted changes of outcomes that were already applied in memory. After a
 // failed commit the outcomes are redelivered; they are skipped, and the changes are retried.
 type batch struct {
+	token    uint64 // of its last delivery
 	outcomes recovery.Redelivery[core.Outcome]
 	changes  []Change
 }
@@ -359,7 +361,7 @@ func (c *Core) handleOutcomes(ev Told) {
 	changes = distinct(changes)
 	token := ev.Token
 	if token != 0 {
-		c.batch.changes = changes
+		c.batch.token, c.batch.changes = token, changes
 	}
 	written := func(err string) {
 		if token != 0 && err == "" {
@@ -462,6 +464,9 @@ func (c *Core) applyStatus(i *instance, st *offer.Status) (write bool) {
 		c.markDirty(i.app)
 	}
 	i.state, i.heard, i.check = st.State, true, st.Check
+	if i.parts == nil && taskend.Announced(st) {
+		i.exited = true
+	}
 	i.draining = c.drains.Has(i.at.Slave) // the notice may have come before the instance was loaded
 	if st.Healthy != nil {
 		c.setSlaveHealth(i, *st.Healthy)

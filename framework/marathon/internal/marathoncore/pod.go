@@ -9,6 +9,7 @@ import (
 	marathontypes "github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/appid"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,6 +25,7 @@ type part struct {
 	ended       *offer.Status
 	number      int
 	ran         bool // it was running, or may have been, so its volumes may hold data
+	exited      bool // its end was announced
 	deferred    bool // it is submitted once the lead container has a place
 }
 
@@ -162,6 +164,7 @@ func (c *Core) handlePartOutcome(p *part, o *core.Outcome) (changes []Change) {
 			p.slaveHealth = o.Status.Healthy
 		}
 		if !p.state.Terminal() {
+			p.exited = p.exited || taskend.Announced(&o.Status)
 			st := i.combinedStatus(&o.Status)
 			if c.applyStatus(i, &st) {
 				changes = append(changes, i.entry())

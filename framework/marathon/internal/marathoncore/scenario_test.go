@@ -224,6 +224,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 			state := map[string]offer.State{"run": offer.Running, "end": offer.Failed, "finish": offer.Finished, "lose": offer.Unreachable, "killing": offer.Killing, "kill-done": offer.Killed}[d.Cmd]
 			w.status(w.id(name), state)
 		}
+	case "announce-exit":
+		id := offer.TaskID(w.id(arg))
+		st := offer.Status{TaskID: id, State: offer.Running, Source: offer.SourceMaster, Reason: offer.ReasonExecutorTerminated}
+		w.tell(core.Outcome{Kind: core.Changed, Task: id, Status: st})
 	case "well", "ill":
 		for _, name := range strings.Fields(d.Input) {
 			w.answer(w.id(name), d.Cmd == "well")
