@@ -132,6 +132,9 @@ func (c *Core) sendReconciled(f *framework, t *task) {
 	if t.reason != offer.ReasonLeaseExpired && !killedUnasked {
 		st.Reason = offer.ReasonReconciliation
 	}
+	if c.announcesExit(t) {
+		st.Reason = offer.ReasonExecutorTerminated
+	}
 	st.State = t.state.ForFramework(f.info.Capabilities)
 	if t.state == offer.Unreachable {
 		st.UnreachableTime = s.unreachableTime()

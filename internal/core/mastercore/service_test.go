@@ -140,6 +140,7 @@ func TestServices_AnnounceTheExitOfATaskThatAwaitsReadiness(t *testing.T) {
 	w.expect(exit(1, "t2"), "exited t2 TASK_RUNNING")
 	w.expect(exit(1, "t3"))
 	w.expect(exit(1, "t4"))
+	w.expect(w.send(frameworkConn, &message.Reconcile{Tasks: []message.TaskRef{{Task: "t2"}, {Task: "t3"}}}), "exited t2 TASK_RUNNING")
 }
 
 func TestServices_FollowAvailability(t *testing.T) {

@@ -24,7 +24,8 @@ type ServiceState struct {
 	Up    bool   // running, healthy, up for its minimum time, and not being killed
 	Ready bool   // the last TaskReady
 
-	// Exited says that the task has run and then ended unasked. Its status may still wait for the disk.
+	// Exited says that the task was up for its minimum time, and has ended unasked. Its status may
+	// still wait for the disk.
 	Exited bool
 }
 

@@ -19,7 +19,7 @@ func (i *instance) available() bool {
 	return i.runs() && i.healthy() && i.ready && i.uptimeReached && !i.hasExited()
 }
 
-// hasExited reports whether the instance's end was announced. A pod outlives a container that finishes.
+// hasExited reports whether the instance's end is on its way. A pod outlives a container that finishes.
 func (i *instance) hasExited() bool {
 	return i.exited || slices.ContainsFunc(i.parts, func(p *part) bool { return p.exited && p.state != offer.Finished })
 }

@@ -25,7 +25,7 @@ type part struct {
 	ended       *offer.Status
 	number      int
 	ran         bool // it was running, or may have been, so its volumes may hold data
-	exited      bool // its end was announced
+	exited      bool // before the pod had reached its minimum uptime
 	deferred    bool // it is submitted once the lead container has a place
 }
 
@@ -140,6 +140,10 @@ func (c *Core) partTask(p *part) core.Task {
 // instance ends with its last container.
 func (c *Core) handlePartOutcome(p *part, o *core.Outcome) (changes []Change) {
 	i := p.of
+	if !i.uptimeReached && (o.Status.State.Terminal() || taskend.Announced(&o.Status)) {
+		p.exited = true
+	}
+
 	switch o.Kind {
 	case core.Launching:
 		p.at, p.ports = o.Placed, p.def.Ports(o.Placed.Ports)
@@ -164,7 +168,6 @@ func (c *Core) handlePartOutcome(p *part, o *core.Outcome) (changes []Change) {
 			p.slaveHealth = o.Status.Healthy
 		}
 		if !p.state.Terminal() {
-			p.exited = p.exited || taskend.Announced(&o.Status)
 			st := i.combinedStatus(&o.Status)
 			if c.applyStatus(i, &st) {
 				changes = append(changes, i.entry())

@@ -224,6 +224,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 			state := map[string]offer.State{"run": offer.Running, "end": offer.Failed, "finish": offer.Finished, "lose": offer.Unreachable, "killing": offer.Killing, "kill-done": offer.Killed}[d.Cmd]
 			w.status(w.id(name), state)
 		}
+	case "min-uptime": // for pods, which cannot set their own
+		w.cfg.MinUptime = defaultMinUptime
+		w.begin()
 	case "announce-exit":
 		id := offer.TaskID(w.id(arg))
 		st := offer.Status{TaskID: id, State: offer.Running, Source: offer.SourceMaster, Reason: offer.ReasonExecutorTerminated}
