@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -73,7 +74,7 @@ func (c *Core) handleUpdate(m *message.Update) {
 	if st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation && t.delivered && t.state == st.State && !t.forceDelivery {
 		return // the session's own reconciliation found no change
 	}
-	t.forceDelivery = false
+	t.forceDelivery = taskend.Unheard(st) // the next one says that its slave is back
 	c.enqueueUpdate(t, c.refineGone(t, m))
 }
 

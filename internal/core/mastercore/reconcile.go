@@ -132,8 +132,8 @@ func (c *Core) sendReconciled(f *framework, t *task) {
 	if t.reason != offer.ReasonLeaseExpired && !killedUnasked {
 		st.Reason = offer.ReasonReconciliation
 	}
-	if c.announcesExit(t) {
-		st.Reason = offer.ReasonExecutorTerminated
+	if doubt := c.readinessDoubt(t); doubt != offer.ReasonNone {
+		st.Reason = doubt
 	}
 	st.State = t.state.ForFramework(f.info.Capabilities)
 	if t.state == offer.Unreachable {

@@ -147,6 +147,7 @@ func (c *Core) handleSlaveDisconnect(n uint32, s *slave) {
 	}
 	c.note(Note{Event: "slave disconnected", Slave: s.info.ID})
 	c.updateSilent(s)
+	c.reportUnreadyOn(s)
 	c.rescindSlave(s)
 	if s.allocated {
 		c.apply(allocator.SlaveActive{Slave: s.info.ID, Active: false})

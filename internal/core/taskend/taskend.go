@@ -87,3 +87,9 @@ func SupervisorLost(st *offer.Status) bool {
 func Announced(st *offer.Status) bool {
 	return st.Reason == offer.ReasonExecutorTerminated && st.Source == offer.SourceMaster && !st.State.Terminal()
 }
+
+// Unheard reports whether a status says that its task may end unnoticed, because the slave is
+// disconnected. That holds until the task's next status.
+func Unheard(st *offer.Status) bool {
+	return st.Reason == offer.ReasonSlaveDisconnected && st.Source == offer.SourceMaster && st.State == offer.Running
+}

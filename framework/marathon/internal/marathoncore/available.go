@@ -2,16 +2,10 @@ package marathoncore
 
 import (
 	"slices"
-	"time"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
-
-const defaultMinUptime = 2 * time.Second
-
-// batchPollInterval is how often an instance that has reached its uptime looks for held-back outcomes.
-const batchPollInterval = 50 * time.Millisecond
 
 // available reports whether an instance is running, healthy, ready and up for its minimum time.
 // Upgrades, rollbacks, drains, budgets, discovery and status all use this one definition.
@@ -40,45 +34,6 @@ func (i *instance) unchecked() bool {
 	}
 	bySlave := slices.ContainsFunc(i.def().HealthChecks, func(k spec.HealthCheck) bool { return k.BySlave() })
 	return !i.unhealthy() && (bySlave && i.slaveHealth == nil || slices.ContainsFunc(i.health, func(h *health) bool { return !h.hasResult }))
-}
-
-func (c *Core) minUptime(def *spec.App) time.Duration {
-	if n := def.UpgradeStrategy.MinUptimeSeconds; n != nil {
-		return seconds(*n)
-	}
-	return c.cfg.MinUptime
-}
-
-// beginUptime starts to count a running instance's minimum uptime, on this leader's clock. Only an
-// instance that ran under an earlier leader is credited with the time since its slave started it.
-func (c *Core) beginUptime(i *instance) {
-	if i.uptimeReached || i.uptimeTimer != nil {
-		return
-	}
-	left := c.minUptime(i.def())
-	if i.adopted && !i.started.IsZero() {
-		left -= max(c.now.Sub(i.started), 0)
-	}
-	if left <= 0 {
-		i.uptimeReached = true
-		return
-	}
-	i.uptimeTimer = c.setTimer(c.now.Add(left), func() { c.reachUptime(i, c.batch.token) })
-}
-
-// reachUptime completes the minimum uptime. The launcher holds outcomes back while a batch is being
-// stored, and the instance's end may be among them. So it waits for that batch, but for no later one.
-func (c *Core) reachUptime(i *instance, awaitedBatch uint64) {
-	if awaitedBatch == 0 {
-		i.uptimeReached, i.uptimeTimer = true, nil
-		c.reclassify(i)
-		return
-	}
-
-	if awaitedBatch != c.batch.token {
-		awaitedBatch = 0 // one more interval lets the next batch arrive
-	}
-	i.uptimeTimer = c.setTimer(c.now.Add(batchPollInterval), func() { c.reachUptime(i, awaitedBatch) })
 }
 
 // declareAvailability tells the cluster when a running instance becomes available or stops being

@@ -60,6 +60,7 @@ type instance struct {
 	adopted        bool    // it was launched by an earlier leader
 	separate       bool    // the launcher knows its parts one by one, not as a group
 	uptimeReached  bool    // it has run for its minimum uptime
+	interrupted    bool    // its slave was disconnected before that
 	exited         bool    // its end was announced
 	uptimeTimer    *timer
 	trialTimer     *timer
@@ -482,7 +483,9 @@ func (c *Core) applyStatus(i *instance, st *offer.Status) (write bool) {
 		c.stopTimer(i.unreachableTimer)
 		i.unreachableTimer, i.inactive = nil, false
 	}
-	if st.State == offer.Running {
+	if taskend.Unheard(st) {
+		c.interruptUptime(i)
+	} else if st.State == offer.Running {
 		c.beginUptime(i)
 	}
 	if st.State == offer.Running && before != offer.Running && i.def().Resident() && i.listedVolumes() == nil {
