@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/describe"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/offer"
 )
@@ -69,7 +70,7 @@ func (h *holdSurvey) observe(st *offer.Status) (isAnswer bool) {
 	if !hasResult && (known || len(h.latest) < maxSurveyed) {
 		h.latest[st.TaskID] = offer.Status{TaskID: st.TaskID, SlaveID: st.SlaveID, State: st.State, Source: st.Source, UUID: st.UUID}
 	}
-	return st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation
+	return st.UUID.IsZero() && taskend.RepeatsState(st)
 }
 
 func (h *holdSurvey) ask() {

@@ -61,6 +61,10 @@ func TestEarlyCrash_DuringAnOutageDisplacesNothing(t *testing.T) {
 	outages := map[string]func(*service){
 		"Slave":  func(s *service) { s.c.CrashSlave(0, 4*time.Second) },
 		"Master": func(s *service) { s.c.KillLeader(4 * time.Second) },
+		"OneNodeWithBoth": func(s *service) {
+			s.c.KillLeader(time.Second)
+			s.c.CrashSlave(0, 10*time.Second)
+		},
 		"SlaveAndMaster": func(s *service) {
 			s.c.CrashSlave(0, 6*time.Second)
 			s.c.After(500*time.Millisecond, func() { s.c.KillLeader(2 * time.Second) })

@@ -77,17 +77,13 @@ func (s *Server) Sent(e mastercore.Send) {
 				limit: t.MaxCompletion, state: offer.Staging, launch: true})
 		}
 	case *message.Update:
-		if m.Status == nil || repeatsState(m.Status) {
+		if m.Status == nil || taskend.RepeatsState(m.Status) {
 			return
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.add(entryOf(l.conns[e.Conn], m.Status))
 	}
-}
-
-func repeatsState(st *offer.Status) bool {
-	return st.Reason == offer.ReasonReconciliation || taskend.Announced(st) || taskend.Unheard(st)
 }
 
 func (l *statusLog) add(e statusEntry) {

@@ -39,7 +39,7 @@ func (c *Core) reportUnready(t *task) {
 	}
 }
 
-// reportUnreadyOn is called when a slave has disconnected or registered.
+// reportUnreadyOn reports the tasks of a slave that has disconnected or registered.
 func (c *Core) reportUnreadyOn(s *slave) {
 	if len(c.services.instances) == 0 {
 		return

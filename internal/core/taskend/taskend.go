@@ -93,3 +93,8 @@ func Announced(st *offer.Status) bool {
 func Unheard(st *offer.Status) bool {
 	return st.Reason == offer.ReasonSlaveDisconnected && st.Source == offer.SourceMaster && st.State == offer.Running
 }
+
+// RepeatsState reports whether a status only says what was known, as an answer to reconciliation does.
+func RepeatsState(st *offer.Status) bool {
+	return st.Reason == offer.ReasonReconciliation || Announced(st) || Unheard(st)
+}

@@ -19,10 +19,11 @@ type app struct {
 
 	// want is the version to run. It lags behind the latest one until a deployment's step reaches
 	// the app. A nil def means that nothing runs.
-	want       *version
-	mode       mode
-	minRunning int         // of the disruption budget that was declared last
-	deployment *deployment // that locks the app; nil if there is none
+	want          *version
+	mode          mode
+	minRunning    int         // of the disruption budget that was declared last
+	finishedParts int         // containers that have finished, of a pod's instances that go on
+	deployment    *deployment // that locks the app; nil if there is none
 
 	instances ordered.Map[uint64, *instance] // in creation order
 	counts    [classes]int                   // of instances, by class

@@ -71,20 +71,8 @@ func (i *instance) countedByBudget() bool {
 		return false
 	}
 	least, _ := upgradeBounds(def)
-	if least == 0 || least*max(len(i.parts), 1) != budget(i.app.id, def).MinRunning {
-		return false
-	}
-	hasEnded := slices.ContainsFunc(i.parts, func(p *part) bool { return p.ended != nil })
-	return i.parts == nil || !hasEnded && !i.app.hasFinishedContainer()
-}
-
-// hasFinishedContainer reports whether an instance of a pod goes on with fewer tasks than it began with.
-func (a *app) hasFinishedContainer() (found bool) {
-	a.instances.Scan(func(_ uint64, i *instance) bool {
-		found = slices.ContainsFunc(i.parts, func(p *part) bool { return p.state == offer.Finished })
-		return !found
-	})
-	return found
+	lacksTasks := i.app.finishedParts > 0 || slices.ContainsFunc(i.parts, func(p *part) bool { return p.ended != nil })
+	return least > 0 && least*max(len(i.parts), 1) == budget(i.app.id, def).MinRunning && !lacksTasks
 }
 
 // declareBudget updates the budget of an app's running tasks after the app has changed.

@@ -124,7 +124,9 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case Apart:
 		c.disconnected, c.connectedAt = ev.Now, c.now
 		c.stopLeaseCountdowns()
-		if !ev.Now {
+		if ev.Now {
+			c.interruptUptimes()
+		} else {
 			c.doubtDrains()
 		}
 	case Draining:

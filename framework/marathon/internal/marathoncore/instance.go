@@ -60,8 +60,9 @@ type instance struct {
 	adopted        bool    // it was launched by an earlier leader
 	separate       bool    // the launcher knows its parts one by one, not as a group
 	uptimeReached  bool    // it has run for its minimum uptime
-	interrupted    bool    // its slave was disconnected before that
+	interrupted    bool    // that count waits for the next status
 	exited         bool    // its end was announced
+	uptimeDue      time.Time
 	uptimeTimer    *timer
 	trialTimer     *timer
 	declared       *bool  // its availability as last declared to the cluster
@@ -197,6 +198,9 @@ func (c *Core) removeInstance(i *instance) {
 	c.dropFromSlave(i)
 	for _, p := range i.parts {
 		delete(c.parts, p.id)
+		if p.ended != nil && p.ended.State == offer.Finished {
+			i.app.finishedParts--
+		}
 	}
 	i.app.instances.Delete(i.seq)
 	i.app.counts[i.class]--
@@ -485,7 +489,7 @@ func (c *Core) applyStatus(i *instance, st *offer.Status) (write bool) {
 	}
 	if taskend.Unheard(st) {
 		c.interruptUptime(i)
-	} else if st.State == offer.Running {
+	} else if st.State == offer.Running && !taskend.Announced(st) {
 		c.beginUptime(i)
 	}
 	if st.State == offer.Running && before != offer.Running && i.def().Resident() && i.listedVolumes() == nil {

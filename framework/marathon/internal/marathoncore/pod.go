@@ -182,6 +182,9 @@ func (c *Core) handlePartOutcome(p *part, o *core.Outcome) (changes []Change) {
 	if p.ended == nil {
 		end := o.Status
 		p.ended, p.state = &end, end.State
+		if end.State == offer.Finished {
+			i.app.finishedParts++
+		}
 		// The slave ends the rest of a launch group, but not after exit status 0.
 		if end.State != offer.Finished && i.separate && !i.terminating {
 			for _, other := range i.parts {

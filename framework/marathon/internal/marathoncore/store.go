@@ -296,6 +296,7 @@ func (c *Core) loadInstance(e Entry) error {
 		}
 		if slices.Contains(s.Done, n) {
 			p.state, p.ended = offer.Finished, &offer.Status{State: offer.Finished}
+			i.app.finishedParts++
 			continue
 		}
 		t := c.partTask(p)

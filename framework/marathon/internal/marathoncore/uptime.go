@@ -14,6 +14,9 @@ const defaultMinUptime = 2 * time.Second
 // catchUpTime is how long the end of an instance may take to arrive after a slave or a master is back.
 const catchUpTime = 2 * time.Second
 
+// maxInterruption keeps a lost status from stopping a deployment for ever.
+const maxInterruption = 10 * time.Minute
+
 // batchPollInterval is how often an instance that has reached its uptime looks for held-back outcomes.
 const batchPollInterval = 50 * time.Millisecond
 
@@ -24,48 +27,55 @@ func (c *Core) minUptime(def *spec.App) time.Duration {
 	return c.cfg.MinUptime
 }
 
-// beginUptime starts to count a running instance's minimum uptime, on this leader's clock. Only an
-// instance that ran under an earlier leader, or was interrupted, is credited with the time since its
-// slave started it.
+// beginUptime starts or resumes the count of a running instance's minimum uptime, on this leader's
+// clock. Only an instance that ran under an earlier leader is credited with the time since its slave
+// started it.
 func (c *Core) beginUptime(i *instance) {
-	if i.uptimeReached || i.uptimeTimer != nil {
+	if i.uptimeReached || i.uptimeTimer != nil && !i.interrupted {
 		return
 	}
 	whole := c.minUptime(i.def())
-	left := whole
-	if (i.adopted || i.interrupted) && !i.started.IsZero() {
-		left -= max(c.now.Sub(i.started), 0)
-	}
-	if i.interrupted {
-		left = max(left, min(whole, catchUpTime))
+	if i.uptimeDue.IsZero() {
+		i.uptimeDue = c.now.Add(whole)
+		if i.adopted && !i.started.IsZero() {
+			i.uptimeDue = i.uptimeDue.Add(-max(c.now.Sub(i.started), 0))
+		}
 	}
 
+	least := time.Duration(0)
+	if i.interrupted {
+		least, i.interrupted = min(whole, catchUpTime), false
+	}
+	c.awaitUptime(i, least)
+}
+
+// interruptUptime holds the count until the instance's next status.
+func (c *Core) interruptUptime(i *instance) {
+	if !i.uptimeReached {
+		i.interrupted = true
+		c.awaitUptime(i, maxInterruption)
+	}
+}
+
+// interruptUptimes is called when the master is lost. The session reports the tasks that it has
+// launched and that are not ready, once the next master has heard from their slaves.
+func (c *Core) interruptUptimes() {
+	for _, a := range c.apps.Values() {
+		for _, i := range a.instancesWhere(func(i *instance) bool { return i.uptimeTimer != nil && !i.adopted }) {
+			c.interruptUptime(i)
+		}
+	}
+}
+
+// awaitUptime waits for the rest of the minimum uptime, and at least for the given time.
+func (c *Core) awaitUptime(i *instance, least time.Duration) {
+	c.stopTimer(i.uptimeTimer)
+	left := max(i.uptimeDue.Sub(c.now), least)
 	if left <= 0 {
-		i.uptimeReached = true
+		i.uptimeReached, i.uptimeTimer = true, nil
 		return
 	}
-	c.awaitUptime(i, left)
-}
-
-// interruptUptime stops the count until the instance's slave is back.
-func (c *Core) interruptUptime(i *instance) {
-	c.stopTimer(i.uptimeTimer)
-	i.uptimeTimer, i.interrupted = nil, true
-}
-
-// awaitUptime waits for the rest of the minimum uptime, and then for the news that an outage of the
-// masters has held back.
-func (c *Core) awaitUptime(i *instance, wait time.Duration) {
-	i.uptimeTimer = c.setTimer(c.now.Add(wait), func() {
-		switch connected := c.now.Sub(c.connectedAt); {
-		case c.disconnected:
-			c.awaitUptime(i, catchUpTime)
-		case connected < catchUpTime:
-			c.awaitUptime(i, catchUpTime-connected)
-		default:
-			c.reachUptime(i, c.batch.token)
-		}
-	})
+	i.uptimeTimer = c.setTimer(c.now.Add(left), func() { c.reachUptime(i, c.batch.token) })
 }
 
 // reachUptime completes the minimum uptime. The launcher holds outcomes back while a batch is being
