@@ -65,6 +65,10 @@ func TestEarlyCrash_DuringAnOutageDisplacesNothing(t *testing.T) {
 			s.c.KillLeader(time.Second)
 			s.c.CrashSlave(0, 10*time.Second)
 		},
+		"MarathonReturnsLast": func(s *service) {
+			s.c.KillLeader(time.Second)
+			s.c.After(100*time.Millisecond, func() { s.c.Part(8*time.Second, s.f.Node()) })
+		},
 		"SlaveAndMaster": func(s *service) {
 			s.c.CrashSlave(0, 6*time.Second)
 			s.c.After(500*time.Millisecond, func() { s.c.KillLeader(2 * time.Second) })

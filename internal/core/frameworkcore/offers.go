@@ -148,7 +148,7 @@ func (c *Core) trackLaunches(tasks []offer.Task, slave offer.SlaveID) []offer.Ta
 		}
 		if t := c.tasks[out[i].ID]; t == nil || t.killOnly {
 			c.tasks[out[i].ID] = &trackedTask{slave: slave, lease: out[i].Lease, launchedAt: c.now, state: offer.Staging,
-				inWindow: c.window.enter(&out[i], slave), awaitsReady: out[i].Discovery != nil && out[i].Discovery.AwaitReady}
+				inWindow: c.window.enter(&out[i], slave)}
 		}
 	}
 	return out

@@ -22,7 +22,6 @@ type trackedTask struct {
 	state         offer.State
 	kill          *message.KillTask // the requested kill, repeated after each subscription
 	ready         *message.SetReady // likewise
-	awaitsReady   bool              // this session launched it with Discovery.AwaitReady
 	killOnly      bool              // tracked only for a kill; a launch with this ID is a new task
 	forceDelivery bool              // deliver its next status even if the state is unchanged
 	pendingEnds   int               // its terminal statuses that are in flight to the handler

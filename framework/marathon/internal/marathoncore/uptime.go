@@ -57,11 +57,11 @@ func (c *Core) interruptUptime(i *instance) {
 	}
 }
 
-// interruptUptimes is called when the master is lost. The session reports the tasks that it has
-// launched and that are not ready, once the next master has heard from their slaves.
+// interruptUptimes is called when the master is lost. The launcher reconciles its tasks with the next
+// one, which answers once it has heard from their slaves.
 func (c *Core) interruptUptimes() {
 	for _, a := range c.apps.Values() {
-		for _, i := range a.instancesWhere(func(i *instance) bool { return i.uptimeTimer != nil && !i.adopted }) {
+		for _, i := range a.instancesWhere(func(i *instance) bool { return i.uptimeTimer != nil }) {
 			c.interruptUptime(i)
 		}
 	}
