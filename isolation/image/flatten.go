@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -46,7 +45,7 @@ func flatten(ctx context.Context, u *unpackedImage, dir string, ids *isolation.I
 		return fmt.Errorf("image: flatten: %w", err)
 	}
 	defer to.Close()
-	f := &flattener{ctx: ctx, to: to, ids: ids, buf: make([]byte, 256<<10)}
+	f := &flattener{ctx: ctx, to: to, ids: ids}
 	for _, layer := range u.Layers {
 		if err := f.layer(layer); err != nil {
 			return fmt.Errorf("image: flatten %s: %w", filepath.Base(filepath.Dir(layer)), err)
@@ -63,7 +62,6 @@ type flattener struct {
 	from *os.Root
 	to   *os.Root
 	ids  *isolation.IDMap
-	buf  []byte
 	seen map[[2]uint64]string   // where a file with more names than one was written, by device and inode
 	dirs map[string]fs.FileInfo // what folders look like in the highest layer that has them
 }
@@ -162,18 +160,17 @@ func (f *flattener) copy(name string, st fs.FileInfo) error {
 		return err
 	}
 	defer in.Close()
-	out, err := f.to.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	// A task may make any file executable.
+	err = osfile.CreateProgram(f.ctx, f.to, name, in, func(out *os.File) error {
+		if err := f.own(name, st); err != nil {
+			return err
+		}
+		return out.Chmod(st.Mode() & (fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky))
+	})
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buf)
-	if err = errors.Join(err, f.own(name, st)); err == nil {
-		err = out.Chmod(st.Mode() & (fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky))
-	}
-	if err = errors.Join(err, out.Close()); err == nil {
-		err = f.to.Chtimes(name, st.ModTime(), st.ModTime())
-	}
-	return err
+	return f.to.Chtimes(name, st.ModTime(), st.ModTime())
 }
 
 func (f *flattener) own(name string, st fs.FileInfo) error {

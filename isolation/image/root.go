@@ -10,10 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/meros-project/meros/internal/base/dirtree"
-	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
 )
 
@@ -128,7 +126,7 @@ func (i *Isolator) provision(ctx context.Context, u *unpackedImage, dir string, 
 			return u.restoreInherited(root, ids)
 		}
 	}
-	if err := writeExecutables(ctx, dir, func() error { return flatten(ctx, u, root, ids) }); err != nil {
+	if err := flatten(ctx, u, root, ids); err != nil {
 		return err
 	}
 	// As with overlayfs, whatever the image says: a root folder that is closed to its user is of use to nobody.
@@ -145,34 +143,6 @@ func (i *Isolator) provision(ctx context.Context, u *unpackedImage, dir string, 
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, copyName), b, 0o600)
-}
-
-// writeExecutables calls write, and then waits until no child process has its files open. A child
-// that another goroutine forks holds a copy of every descriptor until it execs, and running a file
-// that is open for writing fails with ETXTBSY. Such a child also holds the lock on dir.
-func writeExecutables(ctx context.Context, dir string, write func() error) error {
-	held, err := osfile.OpenDirLock(dir)
-	if err != nil {
-		return err
-	}
-	_ = osfile.TryLock(held) // a file system without locks does without the wait
-	if err := errors.Join(write(), held.Close()); err != nil {
-		return err
-	}
-	probe, err := osfile.OpenDirLock(dir)
-	if err != nil {
-		return err
-	}
-	defer probe.Close()
-	defer osfile.Unlock(probe) // or a forked child could keep the next call from locking
-	for errors.Is(osfile.TryLockShared(probe), osfile.ErrLocked) {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Millisecond):
-		}
-	}
-	return nil
 }
 
 // mountOverlay mounts the layers, unless ids is set and overlayfs cannot map them.
