@@ -10,7 +10,8 @@ import (
 // available reports whether an instance is running, healthy, ready and up for its minimum time.
 // Upgrades, rollbacks, drains, budgets, discovery and status all use this one definition.
 func (i *instance) available() bool {
-	return i.runs() && i.healthy() && i.ready && i.uptimeReached && !i.hasExited()
+	staysUp := i.runs() && i.uptimeReached && !i.hasExited()
+	return staysUp && i.healthy() && i.ready
 }
 
 // hasExited reports whether the instance's end is on its way. A pod outlives a container that finishes.
