@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/base/execfile"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
 )
@@ -161,7 +162,7 @@ func (f *flattener) copy(name string, st fs.FileInfo) error {
 	}
 	defer in.Close()
 	// A task may make any file executable.
-	err = osfile.CreateProgram(f.ctx, f.to, name, in, func(out *os.File) error {
+	err = execfile.Create(f.ctx, f.to, name, in, func(out *os.File) error {
 		if err := f.own(name, st); err != nil {
 			return err
 		}

@@ -1,6 +1,5 @@
 // Package osfile provides the file operations that differ between Unix and Windows: locks,
 // directory syncs, renames and inode data. Replace builds the atomic replacement of a file on them.
-// CreateProgram writes a file that may be run at once.
 package osfile
 
 import (

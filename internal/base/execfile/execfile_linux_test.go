@@ -1,4 +1,4 @@
-package osfile
+package execfile
 
 import (
 	"bytes"
@@ -31,8 +31,8 @@ func (f onRead) Read([]byte) (int, error) {
 
 func keepMode(*os.File) error { return nil }
 
-func TestCreateProgram_WritesEveryPart(t *testing.T) {
-	for _, size := range []int{0, 1, programPart, programPart + 1} {
+func TestCreate_WritesEveryPart(t *testing.T) {
+	for _, size := range []int{0, 1, partSize, partSize + 1} {
 		content := make([]byte, size)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 		root := tempRoot(t)
@@ -42,10 +42,10 @@ func TestCreateProgram_WritesEveryPart(t *testing.T) {
 			return nil
 		}
 
-		require.NoError(t, CreateProgram(t.Context(), root, "from a stream", bytes.NewReader(content), finish))
+		require.NoError(t, Create(t.Context(), root, "from a stream", bytes.NewReader(content), finish))
 		file, err := root.Open("from a stream")
 		require.NoError(t, err)
-		require.NoError(t, CreateProgram(t.Context(), root, "from a file", file, finish))
+		require.NoError(t, Create(t.Context(), root, "from a file", file, finish))
 		require.NoError(t, file.Close())
 
 		got, err := root.ReadFile("from a file")
@@ -57,31 +57,34 @@ func TestCreateProgram_WritesEveryPart(t *testing.T) {
 
 // afterAPart returns a stream that calls f once its first part has been written.
 func afterAPart(f func()) io.Reader {
-	return io.MultiReader(bytes.NewReader(make([]byte, programPart)), onRead(f))
+	return io.MultiReader(bytes.NewReader(make([]byte, partSize)), onRead(f))
 }
 
-func TestCreateProgram_ForksDoNotWaitForAStream(t *testing.T) {
+func TestCreate_ForksDoNotWaitForAStream(t *testing.T) {
 	canFork := false
 	stream := afterAPart(func() {
 		if canFork = syscall.ForkLock.TryLock(); canFork {
 			syscall.ForkLock.Unlock()
 		}
 	})
-	require.NoError(t, CreateProgram(t.Context(), tempRoot(t), "a", stream, keepMode))
+	require.NoError(t, Create(t.Context(), tempRoot(t), "a", stream, keepMode))
 	require.True(t, canFork)
 }
 
-func TestCreateProgram_Failures(t *testing.T) {
+func TestCreate_Failures(t *testing.T) {
 	root := tempRoot(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	create := func(name string, from io.Reader) error { return CreateProgram(ctx, root, name, from, keepMode) }
-	require.NoError(t, root.WriteFile("other", nil, 0o600))
+	create := func(name string, from io.Reader) error { return Create(ctx, root, name, from, keepMode) }
+	require.NoError(t, root.WriteFile("other", make([]byte, partSize), 0o600))
 
 	require.ErrorIs(t, create("cut", iotest.ErrReader(io.ErrUnexpectedEOF)), io.ErrUnexpectedEOF)
 	require.ErrorIs(t, create("other", new(bytes.Reader)), os.ErrExist)
 	require.EqualError(t, create("moved", afterAPart(func() {
 		require.NoError(t, root.Rename("other", "moved"))
-	})), `"moved" was replaced while it was written`)
+	})), `"moved" was changed while it was written`)
+	require.EqualError(t, create("emptied", afterAPart(func() {
+		require.NoError(t, root.WriteFile("emptied", nil, 0o600))
+	})), `"emptied" was changed while it was written`)
 	require.ErrorIs(t, create("fifo", afterAPart(func() {
 		require.NoError(t, root.Remove("fifo"))
 		require.NoError(t, syscall.Mkfifo(filepath.Join(root.Name(), "fifo"), 0o600))

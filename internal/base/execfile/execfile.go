@@ -1,4 +1,8 @@
-package osfile
+// Package execfile writes files that another process may run at once.
+//
+// Running a file fails with ETXTBSY while it is open for writing, and a child that any goroutine
+// forks keeps a copy of every descriptor until it execs. So nothing forks while the file is open.
+package execfile
 
 import (
 	"bytes"
@@ -11,20 +15,22 @@ import (
 	"syscall"
 )
 
-// programPart is the most that is written at a time. Forks wait for it, however slow the disk is.
-const programPart = 4 << 20
+// partSize bounds one write, and so how long a fork waits.
+const partSize = 4 << 20
 
-// CreateProgram writes a new file that another process may run at once. It calls finish with the
-// whole file, whose mode is 0600, before it closes it. finish must not start a process.
-//
-// Running a file fails with ETXTBSY while it is open for writing, and a child that any goroutine
-// forks keeps a copy of every descriptor until it execs. So nothing forks while the file is open.
-func CreateProgram(ctx context.Context, dir *os.Root, name string, from io.Reader, finish func(*os.File) error) error {
+// Create writes a new file with mode 0600. It calls finish once the file is whole and still open.
+// finish must not start a process.
+func Create(ctx context.Context, dir *os.Root, name string, from io.Reader, finish func(*os.File) error) error {
 	p := program{dir: dir, name: name, finish: finish}
+	if small, inMemory := from.(*bytes.Reader); inMemory && small.Len() < partSize {
+		_, err := p.append(small)
+		return err
+	}
+
 	_, isFile := from.(*os.File)
 	var received bytes.Buffer
 	for ctx.Err() == nil {
-		part := io.LimitReader(from, programPart)
+		part := io.LimitReader(from, partSize)
 		if !isFile { // forks must not wait for the network
 			if _, err := received.ReadFrom(part); err != nil {
 				return err
@@ -66,7 +72,7 @@ func (p *program) append(part io.Reader) (last bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if n < programPart {
+	if n < partSize {
 		return true, p.finish(f)
 	}
 	p.written, err = f.Stat()
@@ -83,9 +89,9 @@ func (p *program) resume(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	if !os.SameFile(opened, p.written) {
-		return fmt.Errorf("%q was replaced while it was written", p.name)
+	if !os.SameFile(opened, p.written) || opened.Size() != p.written.Size() { // inode numbers are reused
+		return fmt.Errorf("%q was changed while it was written", p.name)
 	}
-	_, err = f.Seek(p.written.Size(), io.SeekStart) // O_APPEND would rule out copy_file_range
+	_, err = f.Seek(0, io.SeekEnd) // O_APPEND would rule out copy_file_range
 	return err
 }
