@@ -6,13 +6,15 @@ import (
 	"weak"
 
 	"github.com/meros-project/meros/internal/base/phrase"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 )
 
 // causeOf classifies the refusal with which a master has ended a session.
-func causeOf(r *offer.Refusal) hosted.Cause {
-	wrongPrincipal := phrase.WrongPrincipal.In(r.Message) // of the Config
+func causeOf(end frameworkcore.End) hosted.Cause {
+	r := end.Refusal
+	wrongPrincipal := end.WrongPrincipal || phrase.WrongPrincipal.In(r.Message) // of the Config
 	switch {
 	case r.Reason == offer.ReasonFrameworkCompleted:
 		return hosted.Removed

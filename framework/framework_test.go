@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
@@ -340,6 +341,32 @@ func TestARefusalIsReturnedWithItsReason(t *testing.T) {
 		cancel()
 		m.kill()
 	})
+}
+
+// A node stops for its program's fault, and keeps trying after a denial.
+func TestSession_TellsAWrongPrincipalFromADenial(t *testing.T) {
+	for last, want := range map[message.Error]hosted.Cause{
+		{Message: "other words", WrongPrincipal: true}:                         hosted.Program,
+		{Message: `principal "bob": the connection is authenticated as "eve"`}: hosted.Program, // of release 14
+		{Message: "eve may not subscribe"}:                                     hosted.Denied,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := memtransport.New()
+			ctx, cancel := context.WithCancel(t.Context())
+			m := startMaster(t, ctx, n, "m:1", 1)
+			defer m.kill()
+			defer cancel()
+			s, err := framework.New(framework.Config{Name: "test", Masters: []string{"m:1"}, Network: n}, framework.Funcs{})
+			require.NoError(t, err)
+			ended := make(chan error, 1)
+			go func() { ended <- s.Run(ctx) }()
+			<-s.Ready()
+
+			last.Reason, last.Final = offer.ReasonForbidden, true
+			m.send(&last)
+			require.Equal(t, want, hosted.CauseOf(<-ended), last.Message)
+		})
+	}
 }
 
 func TestBadInputIsRefusedBeforeItIsSent(t *testing.T) {

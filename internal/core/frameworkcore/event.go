@@ -67,7 +67,10 @@ type Deliver struct {
 }
 
 // End ends the session for good. A nil Refusal means that it was torn down as asked.
-type End struct{ Refusal *offer.Refusal }
+type End struct {
+	Refusal        *offer.Refusal
+	WrongPrincipal bool // as in message.Error
+}
 
 // Note is an event for the log and the metrics. No decision depends on it.
 type Note struct {
