@@ -134,6 +134,10 @@ func showBatchJob(r *resolver, jobs *jobclient.Client, args []string) error {
 	return printBatchJob(r.cmd, j)
 }
 
+func isParkedFor(j *job.Job, cause envelope.ParkCause) bool {
+	return j.ParkCause == string(cause) || phrase.ParkedFor(cause).Begins(j.Why)
+}
+
 // wayOn returns the rows of advice for a call that a deploy or a rollback may have stranded.
 func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 	target := cmdutil.ShellWord(j.ID)
@@ -142,20 +146,20 @@ func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 	}
 
 	switch {
-	case phrase.ParkedFor(envelope.ParkedForResult).Begins(j.Why):
+	case isParkedFor(j, envelope.ParkedForResult):
 		rows = [][]string{{"Way on:", "remove the cause, and if the step may run a second time, run: meros batch retry " + target}}
-	case phrase.ParkedFor(envelope.ParkedForInput).Begins(j.Why):
+	case isParkedFor(j, envelope.ParkedForInput):
 		rows = [][]string{
 			{"Way on:", "to give the step its new input, run: meros batch retry " + target},
 			{"Or:", "to keep its stored input, run: meros batch skip " + target},
 		}
-	case phrase.ParkedFor(envelope.ParkedForField).Begins(j.Why):
+	case isParkedFor(j, envelope.ParkedForField):
 		rows = [][]string{
 			{"Way on:", "deploy a build that has the field, and the call goes on by itself"},
 			{"Or:", "to drop the field's value, run: meros batch skip " + target},
 			{"Or:", "to drop it from all calls of the function, run the command that meros status shows"},
 		}
-	case phrase.ParkedFor(envelope.ParkedForSignal).Begins(j.Why):
+	case isParkedFor(j, envelope.ParkedForSignal):
 		rows = [][]string{
 			{"Way on:", "deploy code that can read the signal, and the call goes on by itself"},
 			{"Or:", "to drop the signal, run: meros batch skip " + target},
@@ -170,7 +174,7 @@ func wayOn(cmd *cobra.Command, j *job.Job) (rows [][]string) {
 			{"Or:", "if the cause is a changed input or unreached history, run: meros batch skip " + target},
 			{"Caution:", "after a skip, a renamed step runs again, and an error that the code returns starts the clean-ups"},
 		}
-		if phrase.ParkedFor(envelope.ParkedUnstable).Begins(j.Why) {
+		if isParkedFor(j, envelope.ParkedUnstable) {
 			rows[0][1] = envelope.UnstableAdvice
 		}
 		if j.Parent == "" { // a cancelled step could fail its workflow, whose clean-ups would run

@@ -43,9 +43,12 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 		for cause, want := range map[envelope.ParkCause]string{envelope.ParkedForInput: "run: meros batch retry o-1 --launcher orders\n",
 			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines",
 			envelope.ParkedForSignal: "to drop the signal, run: meros batch skip o-1 --launcher orders\n"} {
-			out := show(job.Job{ID: "o-1", State: job.BackingOff, Reason: job.ReasonParked, Why: phrase.ParkedFor(cause).String() + ": details"})
-			require.Contains(t, out, want)
-			require.NotContains(t, out, "roll back")
+			for _, j := range []job.Job{{ParkCause: string(cause), Why: "other words"}, {Why: phrase.ParkedFor(cause).String() + ": details"}} {
+				j.ID, j.State, j.Reason = "o-1", job.BackingOff, job.ReasonParked
+				out := show(j)
+				require.Contains(t, out, want)
+				require.NotContains(t, out, "roll back")
+			}
 		}
 	})
 	t.Run("WorkflowOfAStuckStep", func(t *testing.T) {

@@ -112,9 +112,11 @@ func TestRefresh_ChangedInputWaitsForARetry(t *testing.T) {
 	p := failAfterDeploy(t, "")
 	p.run("pause step\nsuspend a.2" + changed + "\ntakeover")
 	require.Contains(t, p.job("a").Why, "until a retry gives its failing step the new input")
+	require.Equal(t, "input", p.job("a").ParkCause)
 
 	p.run("retry a\ntakeover\nsuspend a.3" + changed + "\npass for=2s\nunpause step")
 	require.Equal(t, job.Suspended, p.job("a").State)
+	require.Empty(t, p.job("a").ParkCause)
 	require.Equal(t, `{"N":2}`, p.inputOf("a:x.3"))
 }
 
