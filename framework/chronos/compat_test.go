@@ -181,3 +181,11 @@ func TestPlan_ShowsArgumentsThatBeginToCount(t *testing.T) {
 	x.ok("POST", "/scheduler/iso8601", text)
 	require.Equal(t, j.Arguments, effective())
 }
+
+func TestPlan_ListsUnknownFields(t *testing.T) {
+	x := startIdleSite(t, chronos.Config{})
+	const text = `{"name":"a","command":"ls","schedule":"0 0 1 1 *","comment":"passes","shedule":1,"zebra":2}`
+	var plan struct{ UnknownFields json.RawMessage }
+	require.NoError(t, json.Unmarshal([]byte(x.ok("POST", "/scheduler/plan", text)), &plan))
+	require.JSONEq(t, `[{"path":"shedule","meant":"schedule"}, {"path":"zebra"}]`, string(plan.UnknownFields))
+}

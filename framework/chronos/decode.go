@@ -24,7 +24,13 @@ type decoder struct {
 	warnings []string
 
 	// unknownFields become the first warnings. Answers are cut, and must not hide a field that meros apply refuses.
-	unknownFields []string
+	unknownFields []unknownField
+}
+
+// An unknownField is an ignored field that is no comment.
+type unknownField struct {
+	Path  string `json:"path"`
+	Meant string `json:"meant,omitempty"` // the name of a similar field
 }
 
 func (d *decoder) job(body []byte) (Job, *Error) {
@@ -40,7 +46,11 @@ func (d *decoder) job(body []byte) (Job, *Error) {
 	if err := d.value("", body, reflect.ValueOf(&j).Elem()); err != nil {
 		return j, err
 	}
-	d.warnings = append(d.unknownFields, d.warnings...)
+	var first []string
+	for _, field := range d.unknownFields {
+		first = append(first, field.Path+": "+phrase.Ignored.String()+phrase.UnknownInJob.Suggesting(field.Meant))
+	}
+	d.warnings = append(first, d.warnings...)
 	d.warnAboutCounters(&j)
 	if j.Container == nil || reflect.ValueOf(*j.Container).IsZero() {
 		j.Container = nil
@@ -150,19 +160,16 @@ func (d *decoder) object(path string, fields map[string]json.RawMessage, to refl
 // more fields than we know.
 func (d *decoder) unknown(field, name string, siblings map[string]json.RawMessage, t reflect.Type) *Error {
 	if fieldname.IsComment(name) {
-		return d.ignore(field, fieldname.UnknownInJob)
+		return d.ignore(field, phrase.UnknownInJob.String())
 	}
 
 	known, _ := strictjson.FieldsOf(t)
-	reason, meant := fieldname.UnknownInJob, fieldname.Suggest(name, known)
-	if meant != "" {
-		reason += phrase.DidYouMean.String() + meant + "?"
-	}
+	meant := fieldname.Suggest(name, known)
 	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !hasField(siblings, meant)
 	if misspelled || d.strict {
-		return malformed(field, reason)
+		return malformed(field, phrase.UnknownInJob.Suggesting(meant))
 	}
-	d.unknownFields = append(d.unknownFields, field+": "+phrase.Ignored.String()+reason)
+	d.unknownFields = append(d.unknownFields, unknownField{Path: field, Meant: meant})
 	return nil
 }
 

@@ -51,8 +51,11 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 		}
 		before = &old
 	}
-	warnings := append(c.leaseWarnings(j), d.warnings[:min(len(d.warnings), 100)]...)
-	return answer(w, map[string]any{"before": before, "after": after, "warnings": append([]string{}, warnings...)})
+	const maxListed = 100
+	warnings := append(c.leaseWarnings(j), d.warnings[:min(len(d.warnings), maxListed)]...)
+	unknown := d.unknownFields[:min(len(d.unknownFields), maxListed)]
+	return answer(w, map[string]any{"before": before, "after": after, "warnings": append([]string{}, warnings...),
+		"unknownFields": append([]unknownField{}, unknown...)})
 }
 
 // startsNow reports whether a job's schedule begins whenever it is submitted.

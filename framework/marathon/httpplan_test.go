@@ -3,9 +3,13 @@ package marathon_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
 )
 
 // The console's dialog gets the number of instances that a rollback would leave from this plan.
@@ -39,4 +43,39 @@ func TestPlan_RollbackKeepingScale(t *testing.T) {
 
 	send("GET", "/v2/apps/web", "", &struct{ App any }{&after})
 	require.Equal(t, latest, after, "a plan changes nothing")
+}
+
+func TestPlan_ListsUnknownFields(t *testing.T) {
+	const apps = `[{"id":"a","cmd":"x","comment":"passes"}, {"id":"b","cmd":"x","instances":1,"instance":2,"zebra":3}]`
+	status, _, answer := openStrict(t).call("POST", "/v2/plan/apps?force=true", apps)
+	require.Equal(t, 200, status, answer)
+
+	var plan struct{ UnknownFields []spec.UnknownField }
+	require.NoError(t, json.Unmarshal([]byte(answer), &plan))
+	require.Equal(t, []spec.UnknownField{{Path: "/1/instance", Meant: "instances"}, {Path: "/1/zebra"}}, plan.UnknownFields)
+}
+
+func TestPlan_GivesAReasonForAListThatIsTooLarge(t *testing.T) {
+	s := openStrict(t)
+	for _, tc := range []struct {
+		apps, commandBytes int
+		want               offer.Reason
+	}{
+		{4097, 1, offer.ReasonTooLarge},
+		{10_001, 1, offer.ReasonTooLarge},
+		{20_001, 1, offer.ReasonTooLarge},
+		{2100, 1000, offer.ReasonTooLarge},
+		{2, 200_000, offer.ReasonNone}, // a shorter list would not help
+	} {
+		var apps []string
+		for i := range tc.apps {
+			apps = append(apps, fmt.Sprintf(`{"id":"a%d","cmd":%q}`, i, strings.Repeat("x", tc.commandBytes)))
+		}
+		status, _, answer := s.call("POST", "/v2/plan/apps?force=true", "["+strings.Join(apps, ",")+"]")
+		require.GreaterOrEqual(t, status, 400)
+
+		var refusal spec.Error
+		require.NoError(t, json.Unmarshal([]byte(answer), &refusal))
+		require.Equal(t, tc.want, refusal.Reason, answer)
+	}
 }

@@ -3,6 +3,7 @@ package marathon_test
 import (
 	"context"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,6 +23,16 @@ func openStrict(t *testing.T) *site {
 		"secrets":{"source":{"source":"store:a"},"mode":{"source":"store:b","onChange":"restart"}}}`)
 	require.Equal(t, 201, status, body)
 	return s
+}
+
+func TestStrictCompat_HidesTheReasonOfARefusal(t *testing.T) {
+	s := openStrict(t)
+	tooMany := "[" + strings.Repeat("{},", 20_000) + "{}]"
+
+	_, _, answer := s.call("PUT", "/v2/apps?extensions=true", tooMany)
+	require.Contains(t, answer, `"reason":"REASON_TOO_LARGE"`)
+	_, _, answer = s.call("PUT", "/v2/apps", tooMany)
+	require.NotContains(t, answer, "reason")
 }
 
 func TestStrictCompat_HidesAndKeepsExtensions(t *testing.T) {

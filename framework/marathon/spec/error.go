@@ -21,8 +21,8 @@ type Error struct {
 	Details     []Problem `json:"details,omitempty"`
 	Deployments []Ref     `json:"deployments,omitempty"` // those that are in the way
 
-	// Reason is ReasonLimitReached for a full store, and ReasonConditionFailed for volumes that another
-	// command holds. Otherwise it is zero.
+	// Reason is ReasonLimitReached for a full store, ReasonConditionFailed for volumes that another
+	// command holds, and ReasonTooLarge for a request that is too large as a whole. Otherwise it is zero.
 	Reason offer.Reason `json:"reason,omitzero"`
 	// OutcomeUnknown says that the request may have been carried out after all.
 	OutcomeUnknown bool `json:"-"`

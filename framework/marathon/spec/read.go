@@ -309,20 +309,18 @@ func (o *object) unknown(name string) {
 		path = o.path + "/" + name[:60] + "..."
 	}
 	if fieldname.IsComment(name) || fieldname.IsOriginal(path) {
-		o.ignored(path, fieldname.UnknownInApp)
+		o.ignored(path, phrase.UnknownInApp.String())
 		return
 	}
 
-	reason, meant := fieldname.UnknownInApp, fieldname.Suggest(name, o.known)
-	if meant != "" {
-		reason += phrase.DidYouMean.String() + meant + "?"
-	}
+	meant := fieldname.Suggest(name, o.known)
+	reason := phrase.UnknownInApp.Suggesting(meant)
 	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !slices.Contains(o.given, meant)
 	if misspelled || o.reader.Strict {
 		o.add(path, "%s", reason)
 		return
 	}
-	o.reader.warnOfUnknown(path, reason)
+	o.reader.warnOfUnknown(UnknownField{Path: path, Meant: meant}, reason)
 }
 
 // checkFields reports the unknown fields of an object that encoding/json reads, in any letter case.

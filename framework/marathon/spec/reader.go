@@ -11,14 +11,26 @@ type Reader struct {
 	Replace bool
 	// Warnings name the ignored fields, at most 200, each as "PATH: reason".
 	Warnings []string
+	// UnknownFields are those of the ignored fields that may be mistakes: they are neither comments nor
+	// fields of the original Marathon.
+	UnknownFields []UnknownField
 }
 
-// Within calls read, and puts path in front of the warnings that it adds.
+// An UnknownField is a field that no definition has.
+type UnknownField struct {
+	Path  string `json:"path"`
+	Meant string `json:"meant,omitempty"` // the name of a similar field
+}
+
+// Within calls read, and puts path in front of the warnings and unknown fields that it adds.
 func (r *Reader) Within(path string, read func()) {
-	first := len(r.Warnings)
+	firstWarning, firstUnknown := len(r.Warnings), len(r.UnknownFields)
 	read()
-	for n := first; n < len(r.Warnings); n++ {
+	for n := firstWarning; n < len(r.Warnings); n++ {
 		r.Warnings[n] = path + r.Warnings[n]
+	}
+	for n := firstUnknown; n < len(r.UnknownFields); n++ {
+		r.UnknownFields[n].Path = path + r.UnknownFields[n].Path
 	}
 }
 
@@ -38,9 +50,10 @@ func (r *Reader) warn(path, text string) {
 }
 
 // warnOfUnknown has room beyond the other warnings, which must not hide a field that meros apply refuses.
-func (r *Reader) warnOfUnknown(path, reason string) {
+func (r *Reader) warnOfUnknown(field UnknownField, reason string) {
 	if len(r.Warnings) < 2*maxProblems {
-		r.Warnings = append(r.Warnings, path+": "+phrase.Ignored.String()+reason)
+		r.Warnings = append(r.Warnings, field.Path+": "+phrase.Ignored.String()+reason)
+		r.UnknownFields = append(r.UnknownFields, field)
 	}
 }
 

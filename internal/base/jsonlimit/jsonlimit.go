@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,9 @@ const (
 	MaxTotal   = 1 << 18
 	MaxDepth   = 200
 )
+
+// ErrTopLevel marks a limit that the document itself exceeds, and not one of its fields.
+var ErrTopLevel = errors.New(phrase.TopLevel.String())
 
 // Limits describes what a document may hold. The zero value has the defaults. Names of fields match
 // at any depth and, as in encoding/json, in any letter case.
@@ -167,7 +171,7 @@ func exceeded(open []level, format string, args ...any) error {
 		}
 	}
 	if len(path) == 0 {
-		return fmt.Errorf(phrase.TopLevel.String()+format, args...)
+		return fmt.Errorf("%w%s", ErrTopLevel, fmt.Sprintf(format, args...))
 	}
 	return fmt.Errorf("field %.120q %s", bytes.TrimPrefix(path, []byte(".")), fmt.Sprintf(format, args...))
 }

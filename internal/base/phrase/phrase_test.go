@@ -34,8 +34,6 @@ func TestPhrases_MatchReleasedMessages(t *testing.T) {
 		ParkedFor("result"):   "has already run, and is parked because its result cannot be stored: details",
 		ParkedFor("signal"):   "is parked because a signal does not decode: details",
 		ParkedFor("unstable"): "is parked because the same build has taken another path: details",
-		Ignored:               "/cpu: ignored: it is not a field",
-		DidYouMean:            "is not a field; did you mean cpus?",
 		KilledBy:              "killed by an operator",
 		Reclaimed:             "the slave's machine is being reclaimed by its provider",
 		WaitsBecause:          "waits because the cluster is on hold",
@@ -49,4 +47,15 @@ func TestPhrases_MatchReleasedMessages(t *testing.T) {
 func TestWithoutStderr_HidesAllThatFollows(t *testing.T) {
 	const stored = "its executor did not subscribe in time; stderr: secret; stderr: more; no socket"
 	assert.Equal(t, "its executor did not subscribe in time", WithoutStderr(stored))
+}
+
+func TestCutUnknown_ReadsReleasedWarnings(t *testing.T) {
+	field, meant, found := UnknownInApp.CutUnknown("/0/a: b: ignored: it is not a known field; did you mean cpus?")
+	assert.Equal(t, []any{"/0/a: b", "cpus", true}, []any{field, meant, found})
+
+	field, meant, found = UnknownInJob.CutUnknown("colour: ignored: it is not a field of a job")
+	assert.Equal(t, []any{"colour", "", true}, []any{field, meant, found})
+
+	_, _, found = UnknownInJob.CutUnknown("errorCount: ignored: it is counted from the job's runs, and cannot be set")
+	assert.False(t, found)
 }

@@ -21,6 +21,8 @@ const (
 	TopLevel      fixed = "the top level "
 	ListHas       fixed = "has " // so many apps or bytes
 	ObjectDeleted fixed = "that object was deleted"
+
+	WrongPrincipal fixed = "the connection is authenticated as"
 )
 
 // HasGeneration begins the refusal of a change that expects another generation. Release 14 reads it.
@@ -46,15 +48,27 @@ func ParkedFor[Cause ~string](cause Cause) fixed {
 	return "is parked until another build can continue it"
 }
 
-// WrongPrincipal selects the advice for a refused framework. It must outlive release 14: programs
-// expect ReasonForbidden for this refusal, as for a denial by the access policy.
-const WrongPrincipal fixed = "the connection is authenticated as"
-
 // Release 14 reads these in a warning about a field of an app or a job.
 const (
-	Ignored    fixed = "ignored: it "
-	DidYouMean fixed = "; did you mean "
+	Ignored      fixed = "ignored: it "
+	UnknownInApp fixed = "is not a known field"
+	UnknownInJob fixed = "is not a field of a job"
+	didYouMean   fixed = "; did you mean "
 )
+
+// Suggesting adds to UnknownInApp or UnknownInJob the field that may have been meant, if there is one.
+func (p fixed) Suggesting(meant string) string {
+	if meant == "" {
+		return p.String()
+	}
+	return string(p+didYouMean) + meant + "?"
+}
+
+// CutUnknown reads a warning that a field is ignored because of UnknownInApp or UnknownInJob.
+func (p fixed) CutUnknown(warning string) (field, meant string, found bool) {
+	field, hint, found := (": " + Ignored + p).Cut(warning)
+	return field, strings.TrimSuffix(didYouMean.Replace(hint, ""), "?"), found
+}
 
 // Release 14 reads these in the status of a task.
 const (

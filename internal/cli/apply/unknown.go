@@ -4,39 +4,51 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/fieldname"
 	"github.com/meros-project/meros/internal/base/phrase"
 )
 
-// noteWarning passes on a server's warning about d, of the form "FIELD: text". One about an unknown
-// field becomes a problem: a server must tolerate its clients, but a file is written by a person.
-func (d *definition) noteWarning(warning string) {
-	unknown := fieldname.UnknownInApp
-	if d.kind == kindJob {
-		unknown = fieldname.UnknownInJob
-	}
-	field, reason, _ := phrase.Ignored.Cut(warning)
-	field = strings.TrimSuffix(field, ": ")
-	hint, isUnknown := strings.CutPrefix(reason, unknown)
+// A fieldReport is what the answer to a plan says about the fields of definitions.
+type fieldReport struct {
+	Warnings      []string // of the form "FIELD: text"
+	UnknownFields []spec.UnknownField
+}
 
-	switch {
-	case !isUnknown:
-		field, text, _ := strings.Cut(warning, ": ")
-		d.warn(field, "%s", text)
-	case d.mayIgnore(field, hint):
-		d.warn(field, "%s%s", phrase.Ignored, reason)
-	case hint != "":
-		d.problems = append(d.problems, d.problem(field, "%s%s", unknown, hint))
-	default:
-		d.problems = append(d.problems, d.problem(field, "%s; remove it, or begin its name with x-", unknown))
+// noteFields passes on a server's warnings about d, whose paths may begin with prefix. One about an
+// unknown field becomes a problem: a server must tolerate its clients, but a file is written by a person.
+func (d *definition) noteFields(report fieldReport, prefix string) {
+	unknown := phrase.UnknownInApp
+	if d.kind == kindJob {
+		unknown = phrase.UnknownInJob
+	}
+
+	for _, warning := range report.Warnings {
+		path, meant, isUnknown := unknown.CutUnknown(warning)
+		isSubject := func(u spec.UnknownField) bool { return strings.HasPrefix(warning, u.Path+": ") }
+		if i := slices.IndexFunc(report.UnknownFields, isSubject); i >= 0 {
+			path, meant, isUnknown = report.UnknownFields[i].Path, report.UnknownFields[i].Meant, true
+		}
+		field := strings.TrimPrefix(path, prefix)
+
+		switch {
+		case !isUnknown:
+			field, text, _ := strings.Cut(strings.TrimPrefix(warning, prefix), ": ")
+			d.warn(field, "%s", text)
+		case d.mayIgnore(field, meant):
+			d.warn(field, "%s%s", phrase.Ignored, unknown.Suggesting(meant))
+		case meant != "":
+			d.problems = append(d.problems, d.problem(field, "%s", unknown.Suggesting(meant)))
+		default:
+			d.problems = append(d.problems, d.problem(field, "%s; remove it, or begin its name with x-", unknown))
+		}
 	}
 }
 
 // mayIgnore reports whether an unknown field is a comment, one of the original's, or holds a YAML
-// anchor. hint is the server's suggestion, if any.
-func (d *definition) mayIgnore(field, hint string) bool {
+// anchor. meant is the server's suggestion, if any.
+func (d *definition) mayIgnore(field, meant string) bool {
 	name, v := d.find(field)
-	meant := strings.TrimSuffix(phrase.DidYouMean.Replace(hint, ""), "?")
 	holdsAnchor := v != nil && v.hasAnchor && !fieldname.IsNearMiss(name, meant)
 	return holdsAnchor || fieldname.IsComment(name) || d.kind != kindJob && fieldname.IsOriginal(field)
 }

@@ -31,7 +31,8 @@ func readsApps(_ context.Context, _, _ string, in, out any) error {
 		body, _ := json.Marshal(refusal.In("/0"))
 		return &client.Error{Status: refusal.Status, Body: body}
 	}
-	return warnsOf(r.Warnings...)(nil, "", "", nil, out)
+	answer, _ := json.Marshal(fieldReport{r.Warnings, r.UnknownFields})
+	return json.Unmarshal(answer, out)
 }
 
 // warnsOf is a server that refuses nothing.

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/base/phrase"
 	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
+	"github.com/meros-project/meros/offer"
 )
 
 // A draft is the uncommitted result of a request, as an overlay on the current state.
@@ -186,7 +187,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 	}
 	c.noteWaits(f)
 	c.noteRejections(f)
-	h.result.Warnings = h.reader.Warnings
+	h.result.Warnings, h.result.UnknownFields = h.reader.Warnings, h.reader.UnknownFields
 	if made := h.result.App; made != nil {
 		h.result.App = c.defined(f, made.ID)
 	}
@@ -253,10 +254,16 @@ func checkCommitSize(changes []Change) *spec.Error {
 		bytes += len(changes[n].Key) + len(changes[n].Value)
 	}
 	if len(changes) > kvtable.MaxChanges || bytes > kvtable.MaxCommit {
-		return Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes"+phrase.SplitRequest.String(),
-			len(changes), bytes, kvtable.MaxChanges, kvtable.MaxCommit)
+		return tooLarge(Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes%s",
+			len(changes), bytes, kvtable.MaxChanges, kvtable.MaxCommit, phrase.SplitRequest))
 	}
 	return nil
+}
+
+// tooLarge marks the refusal of a request that could pass in smaller parts.
+func tooLarge(refusal *spec.Error) *spec.Error {
+	refusal.Reason = offer.ReasonTooLarge
+	return refusal
 }
 
 // submitChange commits a request, then applies and answers it. A deployment that the request
