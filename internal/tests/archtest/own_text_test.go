@@ -54,17 +54,18 @@ type textIndex struct {
 	files     *token.FileSet
 	literals  []*ast.BasicLit
 	constants map[string]*ast.BasicLit // by package and name
+	copies    map[string][]string      // the constants that are assigned to a variable, by file and name
 	searches  []search
 }
 
 type search struct {
-	pattern  ast.Expr
-	pkg      string
-	isRegexp bool
+	pattern   ast.Expr
+	pkg, file string
+	isRegexp  bool
 }
 
 func newTextIndex() *textIndex {
-	return &textIndex{files: token.NewFileSet(), constants: map[string]*ast.BasicLit{}}
+	return &textIndex{files: token.NewFileSet(), constants: map[string]*ast.BasicLit{}, copies: map[string][]string{}}
 }
 
 func (x *textIndex) add(t *testing.T, path string, source []byte) {
@@ -84,12 +85,19 @@ func (x *textIndex) add(t *testing.T, path string, source []byte) {
 					x.constants[pkg+"."+node.Names[i].Name] = literal
 				}
 			}
+		case *ast.AssignStmt:
+			for i, value := range node.Rhs {
+				if variable, ok := node.Lhs[i].(*ast.Ident); ok {
+					key := path + ":" + variable.Name
+					x.copies[key] = append(x.copies[key], qualifiedName(pkg, value))
+				}
+			}
 		}
 
 		patterns, isRegexp := patternsOf(node)
 		for _, pattern := range patterns {
 			if !strings.HasPrefix(path, phrases+"/") {
-				x.searches = append(x.searches, search{pattern, pkg, isRegexp})
+				x.searches = append(x.searches, search{pattern, pkg, path, isRegexp})
 			}
 		}
 	}
@@ -141,23 +149,35 @@ func isMessage(expr ast.Expr) bool {
 // parts returns the literals that a search's pattern is made of, and those of them that it takes from constants.
 func (x *textIndex) parts(s search) (inline, named []*ast.BasicLit) {
 	ast.Inspect(s.pattern, func(node ast.Node) bool {
-		name := ""
-		switch node := node.(type) {
-		case *ast.BasicLit:
-			inline = append(inline, node)
-		case *ast.Ident:
-			name = s.pkg + "." + node.Name
-		case *ast.SelectorExpr:
-			if pkg, ok := node.X.(*ast.Ident); ok {
-				name = pkg.Name + "." + node.Sel.Name
-			}
+		if literal, ok := node.(*ast.BasicLit); ok {
+			inline = append(inline, literal)
 		}
-		if literal := x.constants[name]; literal != nil {
-			named = append(named, literal)
+		name := qualifiedName(s.pkg, node)
+		names := []string{name}
+		if variable, ok := node.(*ast.Ident); ok {
+			names = append(names, x.copies[s.file+":"+variable.Name]...)
+		}
+		for _, name := range names {
+			if literal := x.constants[name]; literal != nil {
+				named = append(named, literal)
+			}
 		}
 		return name == ""
 	})
 	return inline, named
+}
+
+// qualifiedName returns PACKAGE.NAME for a name in the code of pkg, and "" for any other node.
+func qualifiedName(pkg string, node ast.Node) string {
+	switch node := node.(type) {
+	case *ast.Ident:
+		return pkg + "." + node.Name
+	case *ast.SelectorExpr:
+		if other, ok := node.X.(*ast.Ident); ok {
+			return other.Name + "." + node.Sel.Name
+		}
+	}
+	return ""
 }
 
 // fixedTexts returns the texts that a regular expression matches as they are.
@@ -251,6 +271,7 @@ func TestOwnText_FindsEachKindOfMatch(t *testing.T) {
 		`bytes.Cut(b, []byte(p.full))`:                   1,
 		`strings.NewReplacer("a", "b", "still run", "")`: 1,
 		"regexp.MustCompile(`\\d+ may still`)":           1,
+		`func() { x := p.full; strings.Cut(s, x) }`:      1,
 		`err.Error() == full`:                            1,
 		`strings.Contains(s, "address already in use")`:  0,
 		`strings.Replace(s, "x", "may still run", 1)`:    0,
