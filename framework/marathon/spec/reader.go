@@ -11,8 +11,8 @@ type Reader struct {
 	Replace bool
 	// Warnings name the ignored fields, at most 200, each as "PATH: reason".
 	Warnings []string
-	// UnknownFields are those of the ignored fields that may be mistakes: they are neither comments nor
-	// fields of the original Marathon.
+	// UnknownFields are the ignored fields that may be mistakes: they are neither comments nor fields of
+	// the original Marathon.
 	UnknownFields []UnknownField
 }
 

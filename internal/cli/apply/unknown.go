@@ -9,7 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/base/phrase"
 )
 
-// A fieldReport is what the answer to a plan says about the fields of definitions.
+// A fieldReport holds a plan's warnings about the fields of definitions.
 type fieldReport struct {
 	Warnings      []string // of the form "FIELD: text"
 	UnknownFields []spec.UnknownField
@@ -23,11 +23,13 @@ func (d *definition) noteFields(report fieldReport, prefix string) {
 		unknown = phrase.UnknownInJob
 	}
 
+	unmatched := slices.Clone(report.UnknownFields) // each has one warning, ahead of others with its path
 	for _, warning := range report.Warnings {
 		path, meant, isUnknown := unknown.CutUnknown(warning)
 		isSubject := func(u spec.UnknownField) bool { return strings.HasPrefix(warning, u.Path+": ") }
-		if i := slices.IndexFunc(report.UnknownFields, isSubject); i >= 0 {
-			path, meant, isUnknown = report.UnknownFields[i].Path, report.UnknownFields[i].Meant, true
+		if i := slices.IndexFunc(unmatched, isSubject); i >= 0 {
+			path, meant, isUnknown = unmatched[i].Path, unmatched[i].Meant, true
+			unmatched = slices.Delete(unmatched, i, i+1)
 		}
 		field := strings.TrimPrefix(path, prefix)
 

@@ -101,3 +101,13 @@ func TestPlan_KeepsTheHintForAnAnchor(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"-:3: app /a: environment: warning: ignored: it is not a known field; did you mean env?"}, warnings)
 }
+
+func TestPlan_MatchesAnUnknownFieldWithOneWarning(t *testing.T) {
+	const answer = `{"unknownFields": [{"path": "/leaseSeconds"}],
+		"warnings": ["/leaseSeconds: ignored: it is not a known field", "/leaseSeconds: is not set in /g/x"]}`
+	server := func(_ context.Context, _, _ string, _, out any) error { return json.Unmarshal([]byte(answer), out) }
+
+	warnings, err := planFile(t, `{"id": "g", "leaseSeconds": 5, "apps": [{"id": "x"}]}`, server)
+	assert.Equal(t, Problems{"-:1: group /g: leaseSeconds: is not a known field; remove it, or begin its name with x-"}, err)
+	assert.Equal(t, []string{"-:1: group /g: leaseSeconds: warning: is not set in /g/x"}, warnings)
+}

@@ -69,7 +69,7 @@ type Deliver struct {
 // End ends the session for good. A nil Refusal means that it was torn down as asked.
 type End struct {
 	Refusal        *offer.Refusal
-	WrongPrincipal bool // as in message.Error
+	WrongPrincipal bool // the framework has named another principal than its connection's
 }
 
 // Note is an event for the log and the metrics. No decision depends on it.

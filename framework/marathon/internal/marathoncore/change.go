@@ -254,14 +254,14 @@ func checkCommitSize(changes []Change) *spec.Error {
 		bytes += len(changes[n].Key) + len(changes[n].Value)
 	}
 	if len(changes) > kvtable.MaxChanges || bytes > kvtable.MaxCommit {
-		return tooLarge(Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes%s",
+		return markTooLarge(Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes%s",
 			len(changes), bytes, kvtable.MaxChanges, kvtable.MaxCommit, phrase.SplitRequest))
 	}
 	return nil
 }
 
-// tooLarge marks the refusal of a request that could pass in smaller parts.
-func tooLarge(refusal *spec.Error) *spec.Error {
+// markTooLarge marks the refusal of a request that could pass in smaller parts.
+func markTooLarge(refusal *spec.Error) *spec.Error {
 	refusal.Reason = offer.ReasonTooLarge
 	return refusal
 }

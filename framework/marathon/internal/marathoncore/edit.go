@@ -156,7 +156,7 @@ func (c *Core) putApps(h *change) *spec.Error {
 		return &spec.Error{Status: 400, Message: "Invalid JSON", Details: []spec.Problem{{Path: cmp.Or(bad.Path, "/"), Errors: []string{bad.Message}}}}
 	}
 	if len(all) > c.cfg.MaxApps {
-		return tooLarge(spec.Invalid("/", "%s%d apps, must have at most %d", phrase.ListHas, len(all), c.cfg.MaxApps))
+		return markTooLarge(spec.Invalid("/", "%s%d apps, must have at most %d", phrase.ListHas, len(all), c.cfg.MaxApps))
 	}
 	ids, err := idsOf(all)
 	if err != nil {
@@ -214,7 +214,7 @@ func (c *Core) checkNewApps(h *change, ids []string) *spec.Error {
 	if err := h.claim(ids...); err != nil { // the count says what exists
 		return err
 	}
-	return tooLarge(Errorf(422, "The request creates %d apps at once, must be at most %d%s", added, kvtable.MaxChanges, phrase.SplitRequest))
+	return markTooLarge(Errorf(422, "The request creates %d apps at once, must be at most %d%s", added, kvtable.MaxChanges, phrase.SplitRequest))
 }
 
 // killInstances ends instances by their ids, or those of an app on a host.
