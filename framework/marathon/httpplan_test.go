@@ -57,19 +57,22 @@ func TestPlan_ListsUnknownFields(t *testing.T) {
 
 func TestPlan_GivesAReasonForAListThatIsTooLarge(t *testing.T) {
 	s := openStrict(t)
+	command := func(bytes int) string { return `"cmd":"` + strings.Repeat("x", bytes) + `"` }
 	for _, tc := range []struct {
-		apps, commandBytes int
-		want               offer.Reason
+		apps   int
+		fields string
+		want   offer.Reason
 	}{
-		{4097, 1, offer.ReasonTooLarge},
-		{10_001, 1, offer.ReasonTooLarge},
-		{20_001, 1, offer.ReasonTooLarge},
-		{2100, 1000, offer.ReasonTooLarge},
-		{2, 200_000, offer.ReasonNone}, // a shorter list would not help
+		{4097, command(1), offer.ReasonTooLarge},
+		{10_001, command(1), offer.ReasonTooLarge},
+		{20_001, command(1), offer.ReasonTooLarge},
+		{2100, command(1000), offer.ReasonTooLarge},
+		{200, `"args":[` + strings.Repeat(`"x",`, 600) + `"x"]`, offer.ReasonTooLarge},
+		{2, command(200_000), offer.ReasonNone}, // a shorter list would not help
 	} {
 		var apps []string
 		for i := range tc.apps {
-			apps = append(apps, fmt.Sprintf(`{"id":"a%d","cmd":%q}`, i, strings.Repeat("x", tc.commandBytes)))
+			apps = append(apps, fmt.Sprintf(`{"id":"a%d",%s}`, i, tc.fields))
 		}
 		status, _, answer := s.call("POST", "/v2/plan/apps?force=true", "["+strings.Join(apps, ",")+"]")
 		require.GreaterOrEqual(t, status, 400)

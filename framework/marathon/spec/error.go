@@ -22,7 +22,7 @@ type Error struct {
 	Deployments []Ref     `json:"deployments,omitempty"` // those that are in the way
 
 	// Reason is ReasonLimitReached for a full store, ReasonConditionFailed for volumes that another
-	// command holds, and ReasonTooLarge for too many apps, changes or bytes at once. Otherwise it is zero.
+	// command holds, and ReasonTooLarge for a request that is too large as a whole. Otherwise it is zero.
 	Reason offer.Reason `json:"reason,omitzero"`
 	// OutcomeUnknown says that the request may have been carried out after all.
 	OutcomeUnknown bool `json:"-"`

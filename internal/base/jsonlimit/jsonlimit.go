@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,8 +21,8 @@ const (
 	MaxDepth   = 200
 )
 
-// ErrTopLevel marks a limit that the document itself exceeds, and not one of its fields.
-var ErrTopLevel = errors.New(phrase.TopLevel.String())
+// A DocumentError is about a limit on the whole document, and not on one of its fields.
+type DocumentError struct{ error }
 
 // Limits describes what a document may hold. The zero value has the defaults. Names of fields match
 // at any depth and, as in encoding/json, in any letter case.
@@ -108,7 +107,7 @@ func (l Limits) Check(doc []byte) error {
 			total++
 		}
 		if limit := cmp.Or(l.Total, MaxTotal); total > limit {
-			return exceeded(open[:len(open)-1], "has too many entries (allowed: at most %d in all lists together)", limit)
+			return DocumentError{exceeded(open[:len(open)-1], "has too many entries (allowed: at most %d in all lists together)", limit)}
 		}
 	}
 	return nil
@@ -171,7 +170,7 @@ func exceeded(open []level, format string, args ...any) error {
 		}
 	}
 	if len(path) == 0 {
-		return fmt.Errorf("%w%s", ErrTopLevel, fmt.Sprintf(format, args...))
+		return DocumentError{fmt.Errorf(phrase.TopLevel.String()+format, args...)}
 	}
 	return fmt.Errorf("field %.120q %s", bytes.TrimPrefix(path, []byte(".")), fmt.Sprintf(format, args...))
 }
